@@ -27,10 +27,10 @@ import Testing
         }
 
         func answer(_ backend: PostgresBackendSession, _ bytes: ByteBuffer, chunk: Int = .max) throws
-            -> PostgresBackendSession.Outcome
+            -> RelayOutcome
         {
             var rest = bytes
-            var outcome = PostgresBackendSession.Outcome.moved
+            var outcome = RelayOutcome.moved
             while rest.readableBytes > 0, let slice = rest.readSlice(length: min(chunk, rest.readableBytes)) {
                 var out = RelayOutput()
                 outcome = try backend.receive(slice, toClient: &out)

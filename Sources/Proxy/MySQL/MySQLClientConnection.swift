@@ -378,7 +378,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         if loss == .fatal { close() } else { drive() }
     }
 
-    func deliver(_ out: inout RelayOutput, _ outcome: MySQLBackendSession.Outcome) {
+    func deliver(_ out: inout RelayOutput, _ outcome: RelayOutcome) {
         guard let session else { return }
         if session.isOnDetour { session.withhold(&out, outcome) }
         switch outcome {

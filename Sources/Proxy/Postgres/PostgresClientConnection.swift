@@ -396,7 +396,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     func stopLingering() {}
 
     /// Handles the bytes and the outcome of a read from the backend.
-    func deliver(_ out: inout RelayOutput, _ outcome: PostgresBackendSession.Outcome) {
+    func deliver(_ out: inout RelayOutput, _ outcome: RelayOutcome) {
         guard let session else { return }
         if session.isOnDetour { session.withhold(&out, outcome) }
         switch outcome {

@@ -10,15 +10,6 @@ public import NIOCore
 /// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_command_phase.html>, without CLIENT_DEPRECATE_EOF,
 /// which the proxy never negotiates. Belongs to one event loop; not thread-safe.
 public final class MySQLBackendSession {
-    public enum Outcome: Equatable {
-        /// Bytes moved, nothing to decide.
-        case moved
-        /// The client's command is answered.
-        case ready
-        /// The last of the proxy's own commands is done.
-        case internalDone
-    }
-
     /// A summary of the response to one command.
     public struct Report {
         public var error: MySQLServerError?
@@ -277,7 +268,7 @@ public final class MySQLBackendSession {
     // MARK: Answers
 
     /// Takes bytes from the server; those meant for the client are appended to `out`.
-    public func receive(_ bytes: ByteBuffer, toClient out: inout RelayOutput) throws(MySQLWireError) -> Outcome {
+    public func receive(_ bytes: ByteBuffer, toClient out: inout RelayOutput) throws(MySQLWireError) -> RelayOutcome {
         var (input, index, run) = carry.take(bytes)
         let end = input.writerIndex
         var finished = false

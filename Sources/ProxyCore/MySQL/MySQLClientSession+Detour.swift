@@ -49,7 +49,7 @@ extension MySQLClientSession {
     var positionQuestion: String { "SELECT MASTER_GTID_WAIT('\(position)', \(MySQLClientSession.patience))" }
 
     /// Buffers the reader's response. Anything left in `out` afterwards goes to the client.
-    public func withhold(_ out: inout RelayOutput, _ outcome: MySQLBackendSession.Outcome) {
+    public func withhold(_ out: inout RelayOutput, _ outcome: RelayOutcome) {
         detour?.withhold(&out, isWhole: outcome != .moved)
     }
 

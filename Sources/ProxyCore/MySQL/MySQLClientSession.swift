@@ -372,7 +372,7 @@ public final class MySQLClientSession {
     // MARK: Progress
 
     /// The backend has reported `outcome`; `toClient` takes what the proxy adds to the answers.
-    public func advance(_ outcome: MySQLBackendSession.Outcome, toClient out: inout RelayOutput) -> Step {
+    public func advance(_ outcome: RelayOutcome, toClient out: inout RelayOutput) -> Step {
         guard let backend else { return .none }
         switch (phase, outcome) {
         case (_, .moved): return .none

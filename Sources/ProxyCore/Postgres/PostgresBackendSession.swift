@@ -12,16 +12,6 @@ public import PostgresWire
 /// Invariants: `queue` lists unanswered requests in the order sent; the connection may be given to another client only
 /// when `isQuiet` and `status == .idle`.
 public final class PostgresBackendSession {
-    /// The result of one call to `receive`.
-    public enum Outcome: Equatable {
-        /// Bytes moved, nothing to decide.
-        case moved
-        /// ReadyForQuery has arrived with nothing after it, and no response is outstanding.
-        case ready
-        /// The proxy's own query is done.
-        case internalDone
-    }
-
     /// Longest message that is buffered until complete (errors, row descriptions); data is streamed.
     public static let heldMessageLimit = 64 << 20
     /// Maximum number of statements kept prepared on one backend; the least recently used is closed.
@@ -175,7 +165,7 @@ public final class PostgresBackendSession {
     /// Takes bytes from the server; those meant for the client are appended to `out`.
     public func receive(
         _ bytes: ByteBuffer, toClient out: inout RelayOutput
-    ) throws(PostgresWireError) -> Outcome {
+    ) throws(PostgresWireError) -> RelayOutcome {
         var (input, index, run) = carry.take(bytes)
         let end = input.writerIndex
         var sawReady = false

@@ -112,7 +112,7 @@ extension PostgresClientSession {
     // MARK: The answer
 
     /// Buffers the reader's response. Anything left in `out` afterwards goes to the client.
-    public func withhold(_ out: inout RelayOutput, _ outcome: PostgresBackendSession.Outcome) {
+    public func withhold(_ out: inout RelayOutput, _ outcome: RelayOutcome) {
         detour?.withhold(&out, isWhole: outcome != .moved)
     }
 

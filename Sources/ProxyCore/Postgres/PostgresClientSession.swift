@@ -308,7 +308,7 @@ public final class PostgresClientSession {
     }
 
     /// The backend has reported `outcome`; `toClient` takes what the proxy adds to the answers.
-    public func advance(_ outcome: PostgresBackendSession.Outcome, toClient out: inout RelayOutput) -> Step {
+    public func advance(_ outcome: RelayOutcome, toClient out: inout RelayOutput) -> Step {
         guard let backend else { return .none }
         switch (phase, outcome) {
         case (.active, .ready):
