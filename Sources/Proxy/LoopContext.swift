@@ -65,7 +65,7 @@ final class LoopContext {
     /// Whether one more client of this address may begin to log in now.
     func admits(_ address: SocketAddress?) -> Bool {
         guard loginRate != nil else { return true }
-        guard loginRate?.allows(address?.ipAddress ?? "", now: Clock.now()) != true else { return true }
+        guard loginRate?.allows(address?.ipAddress ?? "", now: Uptime.now()) != true else { return true }
         metrics.loginsThrottled += 1
         return false
     }
@@ -87,7 +87,7 @@ final class LoopContext {
     }
 
     private func tick() {
-        let now = Clock.now()
+        let now = Uptime.now()
         ticks += 1
         for group in groups { group.tick(now, trim: ticks % 20 == 0) }
         if ticks % 20 == 0 {

@@ -172,7 +172,7 @@ package final class DataAPISessions: Sendable {
         try enter()
         defer { leave() }
         let session = try await Blocking.run(open)
-        let id = RandomText.letters(64)
+        let id = RandomText.alphanumerics(64)
         state.withLock { $0.transactions[id] = Transaction(owner: owner, session: session) }
         Task { await expire(id) }
         return id

@@ -62,7 +62,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
 
     /// Creates an invitation for another region. Until it is accepted, anyone who holds it can become a peer.
     package mutating func invite(from region: String, endpoint: String, authority: String) -> Peer {
-        let key = RandomText.letters(40)
+        let key = RandomText.alphanumerics(40)
         invitations.append(key)
         return Peer(region: region, endpoint: endpoint, authority: authority, key: key)
     }
@@ -84,7 +84,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
             }
         }
         var peer = inviter
-        (peer.key, peer.invitation, peer.hasAnswered) = (RandomText.letters(40), inviter.key, false)
+        (peer.key, peer.invitation, peer.hasAnswered) = (RandomText.alphanumerics(40), inviter.key, false)
         peers.removeAll { $0.region == peer.region }
         peers.append(peer)
     }

@@ -34,9 +34,9 @@ package struct AccessKeys: Codable, Sendable, Equatable {
             sealingKey: Data((0..<32).map { _ in UInt8.random(in: .min ... .max) }), users: nil, policies: nil)
     }
 
-    static func makeID() -> String { "AKIA" + RandomText.capitals(16) }
+    static func makeID() -> String { "AKIA" + RandomText.base32(16) }
 
-    static func makeSecret() -> String { RandomText.letters(40) }
+    static func makeSecret() -> String { RandomText.alphanumerics(40) }
 
     /// A copy without the users and policies, which have moved to the desired state.
     package var withoutUsers: AccessKeys {

@@ -119,7 +119,7 @@ extension IAMService {
     private func createPolicy(_ input: Input) async throws -> AWSValue {
         let now = Timestamp.now
         let policy = ManagedPolicyRecord(
-            name: try name(input, "PolicyName"), uniqueID: "ANPA" + RandomText.capitals(17),
+            name: try name(input, "PolicyName"), uniqueID: "ANPA" + RandomText.base32(17),
             path: try path(input) ?? "/",
             description: input.nonEmpty("Description"), created: now, updated: now,
             tags: try input.tags(), versions: [.init(number: 1, created: now, policy: try document(input))],

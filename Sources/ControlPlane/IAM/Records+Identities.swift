@@ -62,7 +62,7 @@ package struct IdentityRecord: StateRecord {
     init(_ type: Kind, _ name: String) {
         self.type = type
         self.name = name
-        uniqueID = type.prefix + RandomText.capitals(17)
+        uniqueID = type.prefix + RandomText.base32(17)
         created = .now
     }
 

@@ -27,8 +27,8 @@ struct SessionToken: Codable, Sendable {
     private var isLimited: Bool { policy != nil || !policyARNs.isEmpty }
 
     init(identity: String?, sessionName: String? = nil, seconds: Int) {
-        accessKeyId = "ASIA" + RandomText.capitals(16)
-        secretAccessKey = RandomText.letters(40)
+        accessKeyId = "ASIA" + RandomText.base32(16)
+        secretAccessKey = RandomText.alphanumerics(40)
         let now = Timestamp.now
         issued = now
         expires = Timestamp(seconds: now.seconds + Int64(seconds))

@@ -23,7 +23,8 @@ extension DesiredState {
             if let version { secrets[secret.id]?.pending?.id = version }
             return
         }
-        let login = SecretLogin(username: cluster.masterUsername, password: RandomText.letters(Self.passwordLength))
+        let login = SecretLogin(
+            username: cluster.masterUsername, password: RandomText.alphanumerics(Self.passwordLength))
         let text = String(decoding: try JSONEncoder().encode(login), as: UTF8.self)
         let now = Timestamp.now
         secret.pending = SecretRecord.Version(
@@ -67,7 +68,7 @@ extension SecretRecord {
     fileprivate init(masterOf cluster: ClusterRecord, _ account: Account) {
         let now = Timestamp.now
         self.init(
-            id: "rds!cluster-\(UUID().uuidString.lowercased())", suffix: RandomText.letters(6),
+            id: "rds!cluster-\(UUID().uuidString.lowercased())", suffix: RandomText.alphanumerics(6),
             rotationDays: Self.rotationDaysDefault, created: now, changed: now,
             tags: Self.tags(masterOf: cluster, account))
     }

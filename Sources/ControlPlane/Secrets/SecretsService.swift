@@ -55,7 +55,7 @@ struct SecretsService: HandlerService {
         }
         let now = Timestamp.now
         var secret = SecretRecord(
-            id: name, suffix: RandomText.letters(6), description: input.string("Description"), created: now,
+            id: name, suffix: RandomText.alphanumerics(6), description: input.string("Description"), created: now,
             changed: now, tags: try input.tags())
         secret.current = try version(input, of: secret, now)
         let made = secret

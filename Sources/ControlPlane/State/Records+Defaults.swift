@@ -37,7 +37,7 @@ extension InstanceRecord {
 
 /// Identifiers that survive renames: a prefix and 26 letters and digits, as at AWS.
 enum ResourceID {
-    static func make(_ prefix: String) -> String { "\(prefix)-\(RandomText.capitals(26))" }
+    static func make(_ prefix: String) -> String { "\(prefix)-\(RandomText.base32(26))" }
 }
 
 extension DesiredState {

@@ -2,13 +2,11 @@
 
 /// Random strings for AWS-style identifiers, keys and passwords.
 enum RandomText {
-    /// The letters and digits of base 32.
-    static func capitals(_ count: Int) -> String { text(count, of: "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") }
+    static func base32(_ count: Int) -> String { text(count, of: "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") }
 
     static func hexadecimal(_ count: Int) -> String { text(count, of: "0123456789abcdef") }
 
-    /// Letters and digits.
-    static func letters(_ count: Int) -> String {
+    static func alphanumerics(_ count: Int) -> String {
         text(count, of: "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789")
     }
 

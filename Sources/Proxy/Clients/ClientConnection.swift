@@ -42,7 +42,7 @@ class ClientConnection: RelayEnd {
     /// The reader that this client used last.
     final var reader: ProxyConfiguration.Address?
     /// The start of the client's idle time: when it last got a response, or was last seen waiting for one.
-    final var lastActive = Clock.now()
+    final var lastActive = Uptime.now()
     /// When the current request began; 0 if there is none.
     private var askedAt: Int64 = 0
     /// When the current request got its backend.
@@ -151,7 +151,7 @@ class ClientConnection: RelayEnd {
             if buffer == nil { buffer = bytes } else { buffer!.writeImmutableBuffer(bytes) }
             if buffer!.readableBytes > ClientConnection.longestLogin { close() }
         case .admin(let console):
-            lastActive = Clock.now()
+            lastActive = Uptime.now()
             console.receive(bytes)
         case .closed: break
         }
@@ -230,7 +230,7 @@ class ClientConnection: RelayEnd {
     /// Records that the client requests a backend, and returns the current time.
     @inline(__always)
     final func noteAsked() -> Int64 {
-        askedAt = Clock.now()
+        askedAt = Uptime.now()
         lentAt = askedAt
         isWaiting = true
         return askedAt
@@ -240,7 +240,7 @@ class ClientConnection: RelayEnd {
     @inline(__always)
     final func noteSent() {
         guard askedAt == 0 else { return }
-        askedAt = Clock.now()
+        askedAt = Uptime.now()
         lentAt = askedAt
     }
 
@@ -251,7 +251,7 @@ class ClientConnection: RelayEnd {
     @inline(__always) @discardableResult
     final func noteAnswered() -> Int64 {
         guard askedAt > 0 else { return lastActive }
-        let now = Clock.now()
+        let now = Uptime.now()
         endpoint.metrics.queryResponseMicroseconds += Int(now - askedAt) / 1000
         endpoint.metrics.databaseResponseMicroseconds += Int(now - lentAt) / 1000
         endpoint.metrics.queryResponseCount += 1
@@ -262,7 +262,7 @@ class ClientConnection: RelayEnd {
 
     // MARK: Timeouts
 
-    override final func drained() { if case .open = stage { lastActive = Clock.now() } }
+    override final func drained() { if case .open = stage { lastActive = Uptime.now() } }
 
     final func checkTimeouts(_ now: Int64) {
         switch stage {

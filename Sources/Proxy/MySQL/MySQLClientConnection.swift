@@ -203,7 +203,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         session.splitsReads = listener.splitsReads && greeting.version.contains("MariaDB")
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
         self.session = session
-        let knowsDatabase = settings.content.database.map { pool.common.knows($0, now: Clock.now()) } ?? true
+        let knowsDatabase = settings.content.database.map { pool.common.knows($0, now: Uptime.now()) } ?? true
         if knowsDatabase, group.shared.wasAccepted(known) { return sendWelcome() }
         isWelcoming = true
         isWaiting = true
@@ -212,7 +212,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     private func borrow(
         from pool: BackendPool<MySQLBackendConnection>?, settings: MySQLSettings, last: Int? = nil,
-        now: Int64 = Clock.now()
+        now: Int64 = Uptime.now()
     ) {
         lender = pool
         pool?.request(self, settings: settings, last: last, now: now)
@@ -226,7 +226,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         if !isChangingUser { endpoint.metrics.clientConnectionsSetupSucceeded += 1 }
         isChangingUser = false
         stage = .open
-        lastActive = Clock.now()
+        lastActive = Uptime.now()
         takeEarlyBytes()
     }
 
@@ -237,7 +237,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             endpoint.metrics.clientConnectionsSetupFailedAuth += 1
             return reject(error, sequence: nil)
         }
-        if let database = session?.settings.content.database { pool?.common.learn(database, now: Clock.now()) }
+        if let database = session?.settings.content.database { pool?.common.learn(database, now: Uptime.now()) }
         sendWelcome()
     }
 
@@ -249,7 +249,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
         isChangingUser = true
         stage = .loggingIn
-        lastActive = Clock.now()
+        lastActive = Uptime.now()
         buffer = session?.takePending()
         var login = makeLogin()
         let action = login.change(to: response, sequence: 0, encrypted: usesTLS)
@@ -293,7 +293,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
                 if !backend.isWritable { pauseReads() }
             }
             if let bytes = toClient.take() {
-                lastActive = Clock.now()
+                lastActive = Uptime.now()
                 write(bytes, flush: true)
                 guard !isClosed else { return }
             }
@@ -373,7 +373,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private func refuse(_ error: MySQLServerError) {
         var out = RelayOutput()
         let loss = session?.refuse(error, toClient: &out)
-        lastActive = Clock.now()
+        lastActive = Uptime.now()
         if let bytes = out.take() { write(bytes, flush: true) }
         if loss == .fatal { close() } else { drive() }
     }
@@ -523,7 +523,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     private func startLingering() {
         guard lingeringSince == 0, backend != nil else { return }
-        lingeringSince = Clock.now()
+        lingeringSince = Uptime.now()
         lastActive = lingeringSince
         pool?.linger(self)
     }

@@ -78,10 +78,10 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         machine.limits = Self.limits(group.configuration.pool)
         initQuery = group.configuration.pool.initQuery
         if renewing {
-            renewedAt = Clock.now()
+            renewedAt = Uptime.now()
             closeIdle { _ in true }
         }
-        openMore(Clock.now())
+        openMore(Uptime.now())
     }
 
     var counts: PoolCounts {
@@ -113,7 +113,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     /// Calls `client.borrowed` or `client.borrowFailed`, either now or later. If connection `last` is idle, the client
     /// gets that one.
-    func request(_ client: Backend.Client, settings: Backend.Settings, last: Int? = nil, now: Int64 = Clock.now()) {
+    func request(_ client: Backend.Client, settings: Backend.Settings, last: Int? = nil, now: Int64 = Uptime.now()) {
         if key.role == .readOnly, group.topology.targets.count == 1, group.topology.writer != nil {
             return client.borrowFailed(.noReader)
         }
@@ -160,7 +160,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     /// Takes back a connection that is idle and unlinked from its client.
-    func release(_ connection: Backend, now: Int64 = Clock.now()) {
+    func release(_ connection: Backend, now: Int64 = Uptime.now()) {
         connection.client = nil
         if connection.cancelsUnderWay > 0 {
             connection.releaseDeferred = true
@@ -187,7 +187,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
                 self.release(connection)
                 return
             }
-            let now = Clock.now()
+            let now = Uptime.now()
             entry.client.endpoint.metrics.borrowLatencyCount += 1
             entry.client.endpoint.metrics.borrowLatencyMicroseconds += Int(now - entry.since) / 1000
             entry.client.noteLent(now)
@@ -216,7 +216,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func isOwed(_ connection: Backend) -> Bool {
         group.shared.budget.isTight
             && group.shared.budget.isOwed(
-                place(on: connection.target), poolMost: machine.limits.connections, now: Clock.now())
+                place(on: connection.target), poolMost: machine.limits.connections, now: Uptime.now())
     }
 
     /// Closes the longest-idle connection if another pool needs its slot: a pool of another user, of the same user with
@@ -224,7 +224,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func yieldPlace() {
         guard group.shared.budget.isTight, let id = machine.oldestIdle, let oldest = connections[id],
             group.shared.budget.isWanted(
-                place(on: oldest.target), poolMost: machine.limits.connections, now: Clock.now())
+                place(on: oldest.target), poolMost: machine.limits.connections, now: Uptime.now())
         else { return }
         closeIdle { $0.id == id }
     }
@@ -285,7 +285,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         guard let target = chooseTarget(),
             group.shared.budget.take(
                 place(on: target), poolMost: machine.limits.connections,
-                targetMost: group.configuration.pool.maxConnectionsOfTarget, now: Clock.now())
+                targetMost: group.configuration.pool.maxConnectionsOfTarget, now: Uptime.now())
         else { return false }
         nextID += 1
         group.count(target, key.role) {
@@ -333,7 +333,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         } else if isNew {
             failures = 0
             connection.teach(common)
-            perform(machine.opened(connection.id, now: Clock.now()), connection)
+            perform(machine.opened(connection.id, now: Uptime.now()), connection)
         } else if let next = promised.removeValue(forKey: connection.id) {
             hand(connection, to: next.client, wanting: next.settings)
         } else {
@@ -375,7 +375,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     private func retryLater() {
         failures += 1
-        retryAt = Clock.now() + Int64(min(1_000, 25 << min(failures, 6))) * 1_000_000
+        retryAt = Uptime.now() + Int64(min(1_000, 25 << min(failures, 6))) * 1_000_000
     }
 
     // MARK: Connections without a client
@@ -414,7 +414,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             machine.lost()
         }
         breakPromise(connection)
-        openMore(Clock.now())
+        openMore(Uptime.now())
     }
 
     // MARK: Periodic work
@@ -452,7 +452,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         retryAt = 0
         failures = 0
         if key.isSplit, !group.hasReaders { dismissAll(nil) }
-        openMore(Clock.now())
+        openMore(Uptime.now())
     }
 
     /// Closes connections to unresponsive targets, so that their clients stop waiting. For a reader this happens when

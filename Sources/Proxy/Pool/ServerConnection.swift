@@ -24,7 +24,7 @@ class ServerConnection: RelayEnd {
     /// The group's TLS context at the start of the login, which is when the use of TLS is decided. A reload may happen
     /// before the server responds.
     final let targetTLS: NIOSSLContext?
-    final let openedAt = Clock.now()
+    final let openedAt = Uptime.now()
     final var stage = Stage.loggingIn {
         didSet {
             loginDeadline?.cancel()

@@ -252,7 +252,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         guard !isClosed else { return }
         endpoint.metrics.clientConnectionsSetupSucceeded += 1
         stage = .open
-        lastActive = Clock.now()
+        lastActive = Uptime.now()
         takeEarlyBytes()
     }
 
@@ -303,7 +303,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         do {
             let need = try session.need(&out)
             if let bytes = out.take() {
-                lastActive = Clock.now()
+                lastActive = Uptime.now()
                 write(bytes, flush: true)
                 guard !isClosed else { return }
             }
@@ -322,7 +322,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     }
 
     private func borrow(
-        from pool: BackendPool<PostgresBackendConnection>?, settings: SessionSettings, now: Int64 = Clock.now()
+        from pool: BackendPool<PostgresBackendConnection>?, settings: SessionSettings, now: Int64 = Uptime.now()
     ) {
         lender = pool
         pool?.request(self, settings: settings, now: now)
@@ -339,7 +339,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             return
         }
         if let bytes = toBackend.take() {
-            if let database = session.databaseToVacate.take() { group.shared.vacate(database, now: Clock.now()) }
+            if let database = session.databaseToVacate.take() { group.shared.vacate(database, now: Uptime.now()) }
             noteSent()
             backend.send(bytes)
             if !backend.isWritable { pauseReads() }

@@ -108,7 +108,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
 
     /// Called after a connection problem: polls immediately, and at the short interval for a while.
     func alarm() {
-        alarmUntil = Clock.now() + 3_000_000_000
+        alarmUntil = Uptime.now() + 3_000_000_000
         for index in probes.indices { probes[index].retryAt = 0 }
         askAll()
         // Bring the next tick forward, but do not let repeated alarms postpone it.
@@ -118,7 +118,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     private func schedule() {
         if stopped { return }
         next?.cancel()
-        let now = Clock.now()
+        let now = Uptime.now()
         isHurried = current.writer == nil || now < alarmUntil || probes.contains { $0.silent(now) > silence }
         next = loop.assumeIsolated().scheduleTask(in: isHurried ? alarmed : calm) { self.tick() }
     }
@@ -134,7 +134,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
 
     /// Times out unresponsive targets, because a dead host does not close its connections.
     private func giveUpSilent() {
-        let now = Clock.now()
+        let now = Uptime.now()
         for index in probes.indices where probes[index].silent(now) > patience {
             if !probes[index].wasSilent {
                 let target = probes[index].target
@@ -147,7 +147,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     }
 
     private func askAll() {
-        let now = Clock.now()
+        let now = Uptime.now()
         for index in probes.indices {
             if probes[index].connection == nil {
                 if now >= probes[index].retryAt { open(index) }
@@ -170,7 +170,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             key: PoolKey(
                 role: .readOnly, credentials: credentials, database: group.configuration.healthDatabase))
         probes[index].connection = connection
-        probes[index].since = Clock.now()
+        probes[index].since = Uptime.now()
         connection.open(on: loop)
     }
 
@@ -194,7 +194,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         lost(connection)
         probes[index].failures += 1
         if Backend.isLasting(error) { probes[index].refusals += 1 }
-        let now = Clock.now()
+        let now = Uptime.now()
         // The next writer may be starting up, so for a while retry at the polling interval, without backoff.
         let isUrgent = current.writer == nil && now < alarmUntil + urgent
         let wait = isUrgent ? 50 : min(1_000, 50 << min(probes[index].failures, 4))
@@ -240,7 +240,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         let writers = probes.filter { probe in
             probe.member?.isWriter == true && !probes.contains { $0.id == probe.successor }
         }
-        let now = Clock.now()
+        let now = Uptime.now()
         let heard = writers.filter { $0.silent(now) < silence }
         let candidates = heard.isEmpty ? writers : heard
         let newest = candidates.map(\.generation).max()

@@ -3,7 +3,7 @@
 import NIOCore
 
 /// Monotonic nanoseconds, the form in which `ProxyCore` takes time.
-enum Clock {
+enum Uptime {
     @inline(__always)
     static func now() -> Int64 { Int64(truncatingIfNeeded: NIODeadline.now().uptimeNanoseconds) }
 }
