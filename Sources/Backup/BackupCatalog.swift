@@ -24,11 +24,6 @@ package struct BackupCatalog: Sendable {
 
     package init(_ store: any ObjectStore) { self.store = store }
 
-    private static func digits(_ lsn: UInt64) -> String {
-        let text = String(lsn, radix: 16)
-        return String(repeating: "0", count: 16 - text.count) + text
-    }
-
     // MARK: - Documents
 
     /// A document's first member has the CRC32C of all that follows it. Those of older versions have none.
@@ -87,7 +82,9 @@ package struct BackupCatalog: Sendable {
     /// The region that backs the volume up; nil if the store has nothing of the volume.
     func owner(of volume: VolumeID) throws -> String? { try note(of: volume)?.region }
 
-    static func name(_ volume: VolumeID, point lsn: UInt64) -> String { "\(volume)/points/\(digits(lsn)).json" }
+    static func name(_ volume: VolumeID, point lsn: UInt64) -> String {
+        "\(volume)/points/\(lsn.paddedHexadecimal).json"
+    }
 
     /// The LSNs of the volume's restore points, ascending.
     func lsns(of volume: VolumeID) throws -> [UInt64] {
@@ -112,7 +109,7 @@ package struct BackupCatalog: Sendable {
     // MARK: - Layers
 
     static func name(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) -> String {
-        "\(volume)/\(group)/manifest-\(digits(manifest))"
+        "\(volume)/\(group)/manifest-\(manifest.paddedHexadecimal)"
     }
 
     static func name(_ volume: VolumeID, _ group: GroupID, layer: UInt32) -> String {

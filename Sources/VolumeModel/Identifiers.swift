@@ -6,10 +6,7 @@ public struct VolumeID: Hashable, Comparable, Sendable, CustomStringConvertible 
     public init(_ value: UInt64) { self.value = value }
     public static func < (a: VolumeID, b: VolumeID) -> Bool { a.value < b.value }
     /// `vol-` and sixteen hexadecimal digits.
-    public var description: String {
-        let digits = String(value, radix: 16)
-        return "vol-" + String(repeating: "0", count: 16 - digits.count) + digits
-    }
+    public var description: String { "vol-" + value.paddedHexadecimal }
 }
 
 /// A protection group's number within its volume. Group 0 holds the namespace and orders the volume's batches.

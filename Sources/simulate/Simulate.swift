@@ -54,8 +54,7 @@ struct Simulate: AsyncParsableCommand {
         let clock = ContinuousClock()
         let start = clock.now
         let summary = await SeedRunner.run(range, options: options, workers: workers, failuresMax: failures)
-        let took = clock.now - start
-        let seconds = Double(took.components.seconds) + Double(took.components.attoseconds) / 1e18
+        let seconds = (clock.now - start) / .seconds(1)
         if json { Self.printJSON(summary, seconds) } else { report(summary, seconds, isRange: range.count > 1) }
         if !summary.failures.isEmpty { throw ExitCode(1) }
     }

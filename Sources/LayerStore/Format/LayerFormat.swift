@@ -61,10 +61,7 @@ enum LayerFormat {
         var first: BlockKey { BlockKey(file: FileID(file), block: block) }
     }
 
-    static func name(_ number: UInt32) -> String {
-        let digits = String(number, radix: 16)
-        return "layer-" + String(repeating: "0", count: 8 - digits.count) + digits
-    }
+    static func name(_ number: UInt32) -> String { "layer-" + number.paddedHexadecimal }
 
     static func context(_ identity: SegmentID, layer: UInt32, chunk: UInt32, header: ByteBuffer? = nil)
         -> ByteBuffer

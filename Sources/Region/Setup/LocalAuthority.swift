@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import AWSProtocol
 internal import Crypto
 internal import Files
 package import Foundation
@@ -121,7 +122,7 @@ package struct LocalAuthority {
     func thumbprint() throws -> String {
         var serializer = DER.Serializer()
         try serializer.serialize(certificate)
-        return Insecure.SHA1.hash(data: serializer.serializedBytes).map { String(format: "%02x", $0) }.joined()
+        return Insecure.SHA1.hash(data: serializer.serializedBytes).hexadecimal
     }
 
     var validFrom: Date { certificate.notValidBefore }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import AWSProtocol
 internal import Crypto
 internal import Engines
 internal import Foundation
@@ -212,7 +213,7 @@ extension RegionSetup {
         let key = try keyring.unwrap(volume.dataKey, context: VolumeKeys.context(volume.id))
         let secret = HKDF<SHA256>.deriveKey(
             inputKeyMaterial: key, info: Data("replication account \(volume.id)".utf8), outputByteCount: 24)
-        let text = secret.withUnsafeBytes { $0.map { String(format: "%02x", $0) }.joined() }
+        let text = secret.withUnsafeBytes { $0.hexadecimal }
         return ReplicationAccount(user: Self.replicationUser, password: text)
     }
 

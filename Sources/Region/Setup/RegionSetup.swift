@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import AWSProtocol
 internal import Crypto
 internal import Engines
 internal import Files
@@ -346,7 +347,7 @@ struct RegionSetup {
     private func createCluster(_ id: String, _ kind: EngineKind, port: Int) throws {
         let volume = try newVolume(groupBytes: options.groupBytes ?? RegionDefaults.groupBytes)
         let (random, _) = try keyring.createDataKey(context: "password")
-        let password = random.withUnsafeBytes { $0.prefix(12).map { String(format: "%02x", $0) }.joined() }
+        let password = random.withUnsafeBytes { $0.prefix(12).hexadecimal }
         try metadata.insert(
             ClusterRecord(
                 id: id, engine: kind, volume: volume.id, state: .creating, host: RegionDefaults.host, port: port,

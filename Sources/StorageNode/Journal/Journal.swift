@@ -378,10 +378,7 @@ package final class Journal {
         }
     }
 
-    private func path(of sequence: UInt64) -> String {
-        let digits = String(sequence, radix: 16)
-        return "\(directory)/journal-" + String(repeating: "0", count: 16 - digits.count) + digits
-    }
+    private func path(of sequence: UInt64) -> String { "\(directory)/journal-\(sequence.paddedHexadecimal)" }
 
     /// What there is at start-up, oldest first.
     private var found: [Extent] {

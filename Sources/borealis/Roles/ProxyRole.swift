@@ -8,6 +8,7 @@ internal import Glibc
 internal import Logging
 internal import Proxy
 internal import Region
+internal import Synchronization
 
 /// Runs the connection proxy in front of any PostgreSQL, MariaDB or MySQL servers, or queries running proxies.
 struct ProxyRole: ParsableCommand {
@@ -60,19 +61,19 @@ struct ProxyRole: ParsableCommand {
             MetricsSystem.bootstrap(prometheus)
             let (changes, hangups) = reloads(logger)
             let done = DispatchSemaphore(value: 0)
-            let outcome = Outcome()
+            let failure = Mutex<(any Error)?>(nil)
             Task {
                 do {
                     try await ProxyService.run(
                         configuration: configuration, changes: changes, prometheus: prometheus, logger: logger)
                 } catch {
-                    outcome.set(error)
+                    failure.withLock { $0 = error }
                 }
                 done.signal()
             }
             done.wait()
             hangups.cancel()
-            if let error = outcome.error { throw error }
+            if let error = failure.withLock({ $0 }) { throw error }
         }
 
         /// Reloads the configuration file on each SIGHUP. An invalid file changes nothing.
@@ -103,12 +104,6 @@ struct ProxyRole: ParsableCommand {
                 sleep(1)
             }
         }
-    }
-
-    /// Carries the service's error from its task to the main thread.
-    private final class Outcome: @unchecked Sendable {  // Written before the semaphore's signal, read after its wait.
-        private(set) var error: (any Error)?
-        func set(_ error: any Error) { self.error = error }
     }
 
     // MARK: - Questions
