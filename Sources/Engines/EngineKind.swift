@@ -90,16 +90,6 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
     }
 }
 
-extension EngineSettings {
-    /// The adapter of the engine that the settings name.
-    package var adapter: any EngineAdapter {
-        switch engine {
-        case .postgres: PostgresEngine(self)
-        case .mariadb: MariaEngine(self)
-        }
-    }
-}
-
 extension EngineKind {
     /// Whether its clusters can have readers. MariaDB's and MySQL's replication have little in common, and only
     /// MariaDB's is supported.

@@ -100,3 +100,13 @@ extension EngineSettings {
         return text.addingPercentEncoding(withAllowedCharacters: CharacterSet(charactersIn: unreserved)) ?? text
     }
 }
+
+extension EngineSettings {
+    /// The adapter of the engine that the settings name.
+    package var adapter: any EngineAdapter {
+        switch engine {
+        case .postgres: PostgresEngine(self)
+        case .mariadb: MariaEngine(self)
+        }
+    }
+}

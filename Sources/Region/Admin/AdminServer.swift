@@ -6,7 +6,7 @@ internal import Glibc
 package import StorageNode
 internal import Synchronization
 
-/// Serves `AdminMessages` on a Unix socket that only the data directory's owner can open, or to one other machine.
+/// Serves `AdminRequest`s on a Unix socket that only the data directory's owner can open, or to one other machine.
 ///
 /// One thread accepts, and each connection has its own thread. A connection's requests are served in order, and
 /// different connections concurrently. The handler may block. It returns the final reply and sends earlier ones with

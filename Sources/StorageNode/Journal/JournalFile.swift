@@ -116,7 +116,3 @@ final class JournalFile {
         isWritten = true
     }
 }
-
-extension Int {
-    package func roundedUp(toMultipleOf unit: Int) -> Int { (self + unit - 1) / unit * unit }
-}
