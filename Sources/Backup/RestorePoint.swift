@@ -58,9 +58,9 @@ extension RestorePoint {
             let older = young.reversed().lazy.filter { [from = last.from] in $0.from < from }
             // A point that claims to start before an older one was made while the clock was behind.
             guard last.fromTime > moment || older.contains(where: { $0.fromTime > last.fromTime }) else { break }
-            let touching = older.prefix { [from = last.from] in $0.lsn >= from }.min {
-                ($0.from, $0.lsn) < ($1.from, $1.lsn)
-            }
+            // A restore chooses by time, and one LSN can span a second without writes.
+            let touching = older.prefix { [from = last.from] in $0.lsn >= from }
+                .filter { [start = last.fromTime] in $0.time >= start }.min { ($0.from, $0.lsn) < ($1.from, $1.lsn) }
             guard let next = touching ?? older.first else { break }
             needed.insert(next.lsn)
             last = next

@@ -42,6 +42,11 @@ import VolumeModel
         #expect(RestorePoint.needed(points, since: 0) == [30])
     }
 
+    @Test func `the restore points that are kept overlap in time too`() throws {
+        let points = [try Self.point(0, 10), try Self.point(0, 20), try Self.point(10, 30, times: 12...30)]
+        #expect(RestorePoint.needed(points, since: 0) == [30, 20])
+    }
+
     /// A gap: the region was down, or wrote more than storage nodes retain.
     @Test func `recent points before a gap are kept, but the restorable window starts after it`() throws {
         let points = [try Self.point(0, 10), try Self.point(15, 20), try Self.point(18, 30)]
