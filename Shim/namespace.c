@@ -141,7 +141,10 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     const bool moves = status == 0 && !is_same(&source, &target) && recorded(&source);
     const uint64_t known = source.id;
     bx_entry *entry = NULL;
-    if (moves && a.where != BX_VOLUME) status = import(from_dir, from, &source, &b, &entry);
+    // With a name on each side, writes through the outer one would bypass the log.
+    const bool is_linked = moves && !S_ISDIR(source.st.st_mode) && source.st.st_nlink > 1;
+    if (is_linked && (a.where == BX_VOLUME) != (b.where == BX_VOLUME)) status = cross("rename", from);
+    else if (moves && a.where != BX_VOLUME) status = import(from_dir, from, &source, &b, &entry);
     else if (moves && b.where != BX_VOLUME) status = export(&source, &a, &entry);
     else if (moves) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);
     if (status == 0) status = conclude(entry, plain_rename(from_dir, from, to_dir, to, flags), saved);

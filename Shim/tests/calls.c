@@ -743,9 +743,15 @@ int main(int count, char **arguments) {
     else MUST(errno == EXDEV && getenv("IS_EVICTING") && rename("imported", "back") == 0);
     FAILS(link("local2.tmp", "y") < 0, EXDEV);
     FAILS(link("back", "alias.tmp") < 0, EXDEV);
+    MUST(link("back", "twin") == 0);
+    FAILS(rename("twin", "twin.tmp") < 0, EXDEV);
+    MUST(unlink("twin") == 0);
     fd = open("local2.tmp", O_WRONLY | O_CREAT, 0600);
     MUST(write(fd, page, 10) == 10);
     close(fd);
+    MUST(link("local2.tmp", "twin.tmp") == 0);
+    FAILS(rename("twin.tmp", "twin") < 0, EXDEV);
+    MUST(unlink("twin.tmp") == 0);
     MUST(mkdir("some.tmp", 0700) == 0);
     fd = open("some.tmp/below", O_WRONLY | O_CREAT, 0600);
     MUST(write(fd, page, 10) == 10);
