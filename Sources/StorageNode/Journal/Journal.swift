@@ -72,6 +72,13 @@ package final class Journal {
         package var damaged: [(segment: SegmentID, header: BatchHeader)] {
             lost + torn.map { (segment: $0.segment, header: $0.header) }
         }
+
+        /// An append has begun, so those before it were flushed.
+        fileprivate mutating func note(append: UInt8, in path: String) {
+            guard let last = torn.last, last.append != append || last.path != path else { return }
+            lost = damaged
+            torn = []
+        }
     }
 
     fileprivate struct DamagedEntry {
@@ -125,16 +132,13 @@ package final class Journal {
             switch parsed {
             case .entry(let entry, let append, _):
                 report.entries += 1
-                report.torn.removeAll { damaged in
-                    guard damaged.append != append || damaged.path != file.path else { return false }
-                    report.lost.append((damaged.segment, damaged.header))
-                    return true
-                }
+                report.note(append: append, in: file.path)
                 if case .batch(let header, _) = entry.record {
                     ends[entry.segment, default: .zero].raise(to: header.end)
                 }
                 body(entry)
             case .damaged(let segment, let header, let append, _):
+                report.note(append: append, in: file.path)
                 ends[segment, default: .zero].raise(to: header.end)
                 report.torn.append(
                     DamagedEntry(segment: segment, header: header, append: append, path: file.path, offset: at))

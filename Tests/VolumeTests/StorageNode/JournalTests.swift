@@ -242,6 +242,18 @@ import VolumeModel
         }
     }
 
+    @Test func `a damaged batch is reported as lost even if the next append is torn`() throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            try journal.rotate(checkpoint: [])
+            for number: UInt8 in 1...3 { try journal.append([Self.entry(number)]) }
+            for number: UInt8 in 2...3 { try Self.damage(number, in: directory) }
+            let (found, lost) = try Self.read(try Journal(directory: directory, fileBytes: Self.fileBytes))
+            #expect(found == [LSN(200)])
+            #expect(lost == [LSN(300)])
+        }
+    }
+
     /// A flush interrupted by a power loss was never acknowledged. Reporting its batches as lost would stop the volume
     /// needlessly.
     @Test func `a torn last append is not reported as lost, even after later writes`() throws {
