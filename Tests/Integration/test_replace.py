@@ -78,6 +78,12 @@ def test_every_group_is_recorded(region):
     assert all(g["sets"] == [["a1", "a2", "b1", "b2", "c1", "c2"]] for g in shown)
 
 
+def test_a_process_takes_no_node_that_its_next_start_would_forget(region):
+    role = "storage" if region.layout == "compact" else "storage-c"
+    reply = region.ask({"command": "replaceNode", "node": {"node": "c1", "by": "c9", "undo": False}}, role=role)
+    assert "does not list c9" in reply["error"]
+
+
 def test_replace_a_lost_node(region, bank):
     """Killed, its directory erased, replaced while clients commit; then the new node is needed for the quorum."""
     lose(region, "b2")

@@ -17,6 +17,8 @@ internal import VolumeModel
 /// first, because their engines still need the nodes, then the nodes.
 package final class RoleProcess: Sendable {
     private let configuration: RoleConfiguration
+    /// Where the next start will find its configuration.
+    private let file: String
     private let logger: Logger
     private let host: StorageHost?
     private let peers: PeerDirectory
@@ -92,6 +94,7 @@ package final class RoleProcess: Sendable {
 
     private init(_ configuration: RoleConfiguration, keptIn file: String, logger: Logger) throws {
         self.configuration = configuration
+        self.file = file
         self.logger = logger
         let keys = try configuration.volumeKeys(keptIn: file)
         let peers = PeerDirectory(try configuration.peerAddresses())
@@ -340,7 +343,13 @@ package final class RoleProcess: Sendable {
         }
         let new = try RoleConfiguration.node(command.by ?? "")
         let old = try [node] + (command.others ?? []).map(RoleConfiguration.node)
-        if let host, old.contains(where: host.nodes.contains) { try host.addNode(new, directory: command.directory) }
+        if let host, old.contains(where: host.nodes.contains), !host.nodes.contains(new) {
+            // A start without the node would discard what it has acknowledged.
+            guard try RoleConfiguration.load(file).storage?.nodes.contains("\(new)") == true else {
+                throw RegionError("its configuration does not list \(new) yet", remedy: "this will be retried")
+            }
+            try host.addNode(new, directory: command.directory)
+        }
         for node in old { peers.add(new, beside: node) }
         for instance in instances where instance.role.localAt == nil { instance.driver?.replace(old, by: new) }
     }

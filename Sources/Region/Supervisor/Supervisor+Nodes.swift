@@ -207,8 +207,11 @@ extension Supervisor {
             let request = AdminRequest(.replaceNode, node: command)
             do { _ = try keeper.client.send(request, timeoutSeconds: 5) } catch {
                 replacementTrouble.withLock { $0 = "\(keeper.role): \(error)" }
-                if keeper.role == new.role { return true }
                 isKnown = false
+                guard keeper.role == new.role else { continue }
+                // It may be waiting for a configuration that could not be written.
+                do { try setup.writeRoles() } catch { replacementTrouble.withLock { $0 = "\(error)" } }
+                return true
             }
         }
         // Every process must know the new node first, because notifications stop once the old one leaves.
