@@ -69,7 +69,10 @@ extension SegmentMachine {
     func deliver(_ due: Waiting, into actions: inout [SegmentAction]) {
         switch due.answer {
         case .pushed(let epoch, let end): actions.append(.reply(due.peer, .pushed(epoch: epoch, end: end)))
-        case .installed: actions.append(.reply(due.peer, .installed(tenure.stamp, scl: scl)))
+        case .installed:
+            // A newer tenure has arrived meanwhile. Its sender gets an answer of its own, and others ask again.
+            guard tenureToken <= flushedToken else { return }
+            actions.append(.reply(due.peer, .installed(tenure.stamp, scl: scl)))
         case .report(let epoch):
             if promised == epoch {
                 actions.append(.reply(due.peer, .report(report())))

@@ -54,6 +54,28 @@ final class SimulatedSegment {
         }
     }
 
+    /// Whether a crash would keep the promise, tenure or repair that an answer confirms.
+    func diskBacks(_ reply: SegmentReply) -> Bool {
+        let records = journal[..<flushed].lazy.map(\.record)
+        switch reply {
+        case .installed(let stamp, _):
+            return records.contains { if case .tenure(let tenure) = $0 { tenure.stamp == stamp } else { false } }
+        case .report(let report):
+            return records.contains { record in
+                switch record {
+                case .tenure(let tenure): tenure.epoch == report.promised
+                case .epoch(let epoch, _): epoch == report.promised
+                case .batch, .floor: false
+                }
+            }
+        case .pushed(_, let end):
+            // Recycling drops a record that has rotted unnoticed.
+            return end <= layers.layeredLSN || rotten.contains(end)
+                || records.contains { if case .batch(let header, _) = $0 { header.end == end } else { false } }
+        case .acknowledged, .refused, .batch: return true
+        }
+    }
+
     var hasPartsAfterUnflushedTenure: Bool {
         journal[flushed...].drop { if case .tenure = $0.record { false } else { true } }
             .contains { if case .batch = $0.record { true } else { false } }

@@ -66,6 +66,9 @@ extension Simulation {
                 segment.persist(record, token: token, payload: payload)
                 wantFlush(index)
             case .reply(.driver(let id), let reply):
+                if !segment.diskBacks(reply) {
+                    oracle.fail("\(segment.node)/\(segment.group) answered ahead of its disk: \(reply)")
+                }
                 self.reply(reply, to: Int(id), segment.group, from: index)
             case .reply(.node, _): break
             case .send(let peer, let message): gossip(message, payload: 0, segment.group, from: index, to: peer)

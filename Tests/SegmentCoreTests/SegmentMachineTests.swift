@@ -214,6 +214,17 @@ private typealias F = SegmentFixture
         #expect(segment.machine.complete == LSN(0))
     }
 
+    @Test func `the flush of a tenure does not confirm a newer one`() {
+        var segment = F()
+        var actions: [SegmentAction] = []
+        segment.machine.receive(.install(F.tenure(1, revision: 2)), from: F.driver, into: &actions)
+        _ = segment.tell(.install(F.tenure(1, revision: 3)))
+        var answers: [SegmentAction] = []
+        for case .persist(_, let token) in actions { segment.machine.flushed(upTo: token, into: &answers) }
+        #expect(answers == [])
+        #expect(segment.flush() == [.reply(F.driver, .installed(F.tenure(1, revision: 3).stamp, scl: .zero))])
+    }
+
     @Test(arguments: [true, false])
     func `a torn write that loses a tenure does not make its annulled parts history`(ruleIsOn: Bool) {
         var rules = SafetyRules.all

@@ -69,7 +69,7 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
     ])
     func `disabling a safety rule causes a detected violation`(rule: String, value: String) {
         // Without one of these rules, only about one seed in a thousand fails, so the search starts at a known one.
-        let known: [String: UInt64] = ["repairBeforeTruncation": 217, "tenureBeforeJournaledVDL": 504]
+        let known: [String: UInt64] = ["repairBeforeTruncation": 217, "tenureBeforeJournaledVDL": 1278]
         let seeds = known[rule].map { $0...6000 } ?? 1...500
         let isUnsafe = seeds.lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
             .contains { $0.violation != nil && !$0.isStalled }
