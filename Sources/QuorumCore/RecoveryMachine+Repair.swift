@@ -54,7 +54,7 @@ extension RecoveryMachine {
     /// the new reports decide; promises and known history remain valid. The timeout doubles each time, in case the
     /// network is slow.
     mutating func claimAgain(into actions: inout [RecoveryAction]) {
-        patience *= 2
+        patience = min(2 * patience, Self.patienceMax)
         knownVDL = max(knownVDL, groups.highestVDL)
         abandonRepair(into: &actions)
         let asked = groups[0].asked

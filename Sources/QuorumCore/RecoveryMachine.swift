@@ -68,7 +68,8 @@ public struct RecoveryMachine: Sendable {
     /// The last round with progress (a payload pulled, a copy or a tenure flushed), and how many rounds may pass
     /// without any.
     var progressRound = 0
-    var patience = 5
+    var patience = Self.patienceMin
+    static let (patienceMin, patienceMax) = (5, 320)
     /// Whether step 4 runs ahead of step 3, and so decides nothing.
     var isUnrepaired = false
     /// The highest VDL reported before the claim was restarted.
@@ -161,6 +162,9 @@ public struct RecoveryMachine: Sendable {
         round += 1
         let isStalled = round > progressRound + patience
         switch phase {
+        case .claiming where isStalled && obstacle != nil && settled == groups.count:
+            // The missing part may have come by gossip since the reports, or only have gone into a layer.
+            claimAgain(into: &actions)
         case .claiming:
             for place in groups.indices {
                 for node in groups[place].asked where groups[place].report(of: node) == nil {
@@ -253,6 +257,8 @@ public struct RecoveryMachine: Sendable {
     mutating func findEnd(into actions: inout [RecoveryAction]) {
         switch RecoveredEnd.find(in: groups, known: knownVDL, rules) {
         case .success(let end):
+            // The time spent blocked says nothing about the network.
+            if obstacle != nil { patience = Self.patienceMin }
             obstacle = nil
             self.end = end
             phase = .repairing
@@ -265,6 +271,7 @@ public struct RecoveryMachine: Sendable {
         case .failure(let found):
             if obstacle != found.obstacle { actions.append(.blocked(found.obstacle)) }
             obstacle = found.obstacle
+            progressRound = round
         }
     }
 }

@@ -10,6 +10,10 @@ struct Fleet {
     var up: Set<NodeID> = Set(sixNodes)
     /// The part that ends here turns out to be unreadable when a takeover asks for it.
     var rotten: LSN?
+    /// The part that ends here has become history and gone into a layer when a takeover asks for it.
+    var layered: LSN?
+    /// Reaches the first node by gossip once a takeover is blocked.
+    var gossiped: BatchHeader?
     /// The nodes that are up once a takeover has asked for a part.
     var upLater: Set<NodeID>?
     /// Goes down instead of accepting a tenure.
@@ -36,6 +40,11 @@ struct Fleet {
         guard let index = sixNodes.firstIndex(of: node), up.contains(node) else { return [] }
         var actions: [SegmentAction] = []
         if case .pull(let end, _) = message, end == rotten { segments[index].corrupted(end: end, into: &actions) }
+        if case .pull(let end, _) = message, end == layered {
+            let summary = SegmentSummary(scl: end, knownVDL: end, stamp: segments[index].tenure.stamp, held: [])
+            segments[index].receive(.summary(summary), from: .node(sixNodes[0]), into: &actions)
+            _ = segments[index].layered(upTo: end, into: &actions)
+        }
         segments[index].receive(message, from: .driver(driver), into: &actions)
         for case .persist(_, let token) in actions { tokens[index] = token }
         segments[index].flushed(upTo: tokens[index], into: &actions)
@@ -96,7 +105,8 @@ struct Fleet {
                     for reply in tell(node, .push(header, epoch: machine.epoch), by: claimant) {
                         queue += machine.replied(group: .namespace, node: node, reply)
                     }
-                case .release, .blocked: break
+                case .release: break
+                case .blocked: if let gossiped { _ = tell(sixNodes[0], .repair(gossiped)) }
                 case .lost: return (nil, log)
                 case .ready(let volume): return (volume, log)
                 }

@@ -208,6 +208,28 @@ import VolumeModel
         #expect(sixNodes.allSatisfy { fleet[$0].retained.map(\.end) == [LSN(10)] })
     }
 
+    @Test func `a part that goes into layers mid-takeover does not block it`() throws {
+        var (fleet, writer) = try begun()
+        fleet.write(10, by: &writer, reaching: sixNodes)
+        fleet.write(20, by: &writer, reaching: sixNodes.prefix(4))
+        fleet.layered = LSN(20)
+        fleet.up = Set(sixNodes.suffix(4))
+        let (volume, log) = fleet.takeOver(epoch: 2, rounds: 10)
+        #expect(log.contains(.blocked(.missing(.namespace, after: LSN(10)))), "at first it seems to be lost")
+        #expect(volume?.vdl == LSN(20))
+    }
+
+    @Test func `a blocked takeover notices a part that has come by gossip`() throws {
+        var (fleet, writer) = try begun()
+        fleet.write(10, by: &writer, reaching: sixNodes)
+        fleet.write(20, by: &writer, reaching: sixNodes.prefix(2) + sixNodes.suffix(2))
+        fleet.gossiped = fleet[sixNodes[4]].retained.last
+        var ignored: [SegmentAction] = []
+        for index in 0..<2 { fleet.segments[index].corrupted(end: LSN(20), into: &ignored) }
+        fleet.up = Set(sixNodes.prefix(4))
+        #expect(fleet.takeOver(epoch: 2, rounds: 10).volume?.vdl == LSN(20))
+    }
+
     @Test(arguments: [(1, 10), (3, 20)] as [(Int, UInt64)])
     func `a node that fails after reporting does not block the takeover`(holders: Int, end: UInt64) throws {
         var (fleet, writer) = try begun()
