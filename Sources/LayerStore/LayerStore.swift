@@ -179,9 +179,13 @@ package final class LayerStore: Sendable {
     }
 
     private func write(_ manifest: Manifest) throws {
-        try manifest.write(to: directory, identity, onStep: onStep)
-        try? onStep?(.manifestRenamed)
-        do throws(LayerStoreError) { try directory.sync() } catch {
+        try manifest.stage(in: directory, identity, onStep: onStep)
+        do throws(LayerStoreError) {
+            try Manifest.install(in: directory)
+            try? onStep?(.manifestRenamed)
+            try directory.sync()
+        } catch {
+            // Either manifest may be on the disk, so the layers of both must stay.
             state.withLock { $0.failure = error }
             throw error
         }

@@ -14,9 +14,11 @@ import VolumeModel
     private struct Injected: Error {}
 
     /// A store and a log with every kind of record. The last batches are not in a layer yet.
-    private func prepared(_ path: String, onStep: LayerStore.StepHook?) throws -> (LayerStore, TestLog, TailIndex) {
+    private func prepared(_ path: String, on disk: any Disk = BlockingDisk(), onStep: LayerStore.StepHook?) throws -> (
+        LayerStore, TestLog, TailIndex
+    ) {
         var random = Random(5)
-        let store = try openStore(path, onStep: onStep)
+        let store = try openStore(path, on: disk, onStep: onStep)
         var log = TestLog()
         let tail = TailIndex()
         log.name(.create, 1, mode: 0o600, "base")
@@ -100,6 +102,31 @@ import VolumeModel
             try work(store, log, pin: pin)
             try check(scratch.path, log, tail, pin: pin)
         }
+    }
+
+    /// Once armed, it carries out the next operation and reports that it has failed.
+    private final class DoubtfulDisk: Disk {
+        let isArmed = Mutex(false)
+
+        func perform<Value: Sendable>(_ operation: @escaping @Sendable () -> Value) -> Value? {
+            let result = operation()
+            return isArmed.withLock { exchange(&$0, with: false) } ? (Void?.none, EIO) as? Value : result
+        }
+
+        func close(_ descriptor: CInt) { BlockingDisk().close(descriptor) }
+    }
+
+    @Test func `a manifest whose rename seemed to fail keeps its layers`() throws {
+        let (scratch, disk) = (Scratch(), DoubtfulDisk())
+        let isReady = Mutex(false)
+        let (store, log, _) = try prepared(scratch.path, on: disk) { step in
+            if step == .manifestSynced, isReady.withLock({ $0 }) { disk.isArmed.withLock { $0 = true } }
+        }
+        isReady.withLock { $0 = true }
+        let end = log.batches[0].0.end
+        #expect(throws: LayerStoreError.self) { try store.cut(batches: [log.batches[0]], upTo: end) }
+        let reopened = try openStore(scratch.path)
+        #expect(reopened.layeredLSN == end && reopened.statistics.damaged == 0)
     }
 
     @Test func `layer numbers are not reused after reopening a store`() throws {

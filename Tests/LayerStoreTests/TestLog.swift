@@ -184,11 +184,13 @@ let testKey = SymmetricKey(data: [UInt8](repeating: 7, count: 32))
 
 /// Opens a store with small limits, so that little data makes many layers.
 func openStore(
-    _ path: String, identity: SegmentID = .test(), cache: ChunkCache = ChunkCache(bytesMax: 1 << 20),
+    _ path: String, on disk: any Disk = BlockingDisk(), identity: SegmentID = .test(),
+    cache: ChunkCache = ChunkCache(bytesMax: 1 << 20),
     limits: CompactionLimits = .tiny, onStep: LayerStore.StepHook? = nil
 ) throws -> LayerStore {
     try LayerStore(
-        directory: path, identity: identity, sealer: Sealer(dataKey: testKey, purpose: identity.sealingPurpose),
+        directory: path, on: disk, identity: identity,
+        sealer: Sealer(dataKey: testKey, purpose: identity.sealingPurpose),
         cache: cache, limits: limits, onStep: onStep)
 }
 

@@ -60,18 +60,28 @@ struct Manifest: Hashable, Sendable {
     }
 
     /// Replaces the directory's manifest. Durable once the directory is synced.
-    func write(to directory: StoreDirectory, _ identity: SegmentID, onStep: LayerStore.StepHook? = nil) throws {
+    func write(to directory: StoreDirectory, _ identity: SegmentID) throws {
+        try stage(in: directory, identity)
+        try Self.install(in: directory)
+    }
+
+    /// The first half of `write`. A failure changes nothing.
+    func stage(in directory: StoreDirectory, _ identity: SegmentID, onStep: LayerStore.StepHook? = nil) throws {
         do {
             let file = try directory.open(Self.temporaryName, .create)
             try file.write(encode(identity), at: 0)
             try onStep?(.manifestWritten)
             try file.sync()
             try onStep?(.manifestSynced)
-            try directory.rename(Self.temporaryName, to: Self.name)
         } catch {
             directory.remove(Self.temporaryName)
             throw error
         }
+    }
+
+    /// The second half. It may have taken effect even if it fails: rename(2) in POSIX, on `EIO`.
+    static func install(in directory: StoreDirectory) throws(LayerStoreError) {
+        try directory.rename(temporaryName, to: name)
     }
 
     init() {}
