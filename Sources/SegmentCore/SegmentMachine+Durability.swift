@@ -39,6 +39,8 @@ extension SegmentMachine {
             apply(arriving.floor, into: &actions)
         }
         settle()
+        // Not before: a report would list the part neither as held nor as lost.
+        if !lost.isEmpty { lost = lost.filter { entry(endingAt: $0.end).map(isDurable) != true } }
         var due = 0
         while due < waiting.count, waiting[due].token <= flushedToken {
             deliver(waiting[due], into: &actions)

@@ -106,7 +106,7 @@ extension SegmentMachine {
         let end = chainEnd
         if header.previous == end {
             let token = isOnDisk ? 0 : persist(.batch(header, vdl: journaledVDL), into: &actions)
-            if !lost.isEmpty { lost.removeAll { $0.end == header.end } }
+            if isOnDisk { lost.removeAll { $0.end == header.end } }
             chain.append(Entry(header: header, token: token))
             if !loose.isEmpty { absorb(into: &actions) }
             return .underWay(token)
@@ -123,7 +123,7 @@ extension SegmentMachine {
             return isDurable(loose[index]) ? .durable : .underWay(loose[index].token)
         }
         let token = isOnDisk ? 0 : persist(.batch(header, vdl: journaledVDL), into: &actions)
-        if !lost.isEmpty { lost.removeAll { $0.end == header.end } }
+        if isOnDisk { lost.removeAll { $0.end == header.end } }
         loose.insert(Entry(header: header, token: token), at: index)
         return .underWay(token)
     }

@@ -214,6 +214,19 @@ private typealias F = SegmentFixture
         #expect(segment.machine.complete == LSN(0))
     }
 
+    @Test func `a part is reported as lost until its repair is on disk`() {
+        var segment = F()
+        let part = F.part(1, 0, 10)
+        _ = segment.append(part)
+        _ = segment.flush()
+        var actions: [SegmentAction] = []
+        segment.machine.corrupted(end: part.end, into: &actions)
+        _ = segment.tell(.repair(part), from: .node(F.nodes[4]))
+        #expect(segment.machine.report().headers == [] && segment.machine.report().lost == [part])
+        _ = segment.flush()
+        #expect(segment.machine.report().headers == [part] && segment.machine.report().lost == [])
+    }
+
     @Test func `the flush of a tenure does not confirm a newer one`() {
         var segment = F()
         var actions: [SegmentAction] = []
