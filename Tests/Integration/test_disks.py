@@ -112,7 +112,8 @@ def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
             bank.pause()
             bank.check()
             region.wait_caught_up()
-            assert region.command("volume", "verify").returncode == 0
+            result = region.command("volume", "verify", check=False)
+            assert result.returncode == 0, result.stdout + result.stderr
     finally:
         region.destroy(keep=True)
         disk.close()

@@ -49,7 +49,7 @@ extension VolumeInspector {
 
         /// The copies of a group that can be compared.
         func readable(_ group: GroupID) -> [NodeID] {
-            view.members(of: group).filter { $0.scl >= first.complete(group) }.map(\.node)
+            view.servers(of: group, reaching: first.complete(group))
                 .filter { !damaged.contains($0) && isWorthAsking($0) }
         }
 
@@ -94,7 +94,7 @@ extension VolumeInspector {
         while true {
             let unread = Set(
                 first.groups.flatMap { group in
-                    let there = view.members(of: group).filter { $0.scl >= first.complete(group) }.map(\.node)
+                    let there = view.servers(of: group, reaching: first.complete(group))
                     return Set(view.wanted(group)).subtracting(there)
                 }
             ).sorted()
@@ -113,6 +113,8 @@ extension VolumeInspector {
     private func scrub(_ work: inout Verification) -> Bool {
         var goesOn = true
         for (node, segment) in work.view.segments where goesOn && work.isWorthAsking(node) {
+            // It already counts as unread.
+            if segment.isUnavailable == true { continue }
             let group = GroupID(segment.group)
             do {
                 let damaged = try work.view.reader.scrub(group: group, node: node) { bytes in

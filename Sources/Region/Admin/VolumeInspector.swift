@@ -61,6 +61,13 @@ struct VolumeInspector {
             segments.filter { $0.segment.group == group.value }.map { ($0.node, LSN($0.segment.scl)) }
         }
 
+        /// The nodes whose copy of the group reaches `lsn`, and is neither cut off nor being copied from a peer.
+        func servers(of group: GroupID, reaching lsn: LSN) -> [NodeID] {
+            segments.filter { _, segment in
+                segment.group == group.value && LSN(segment.scl) >= lsn && segment.isUnavailable != true
+            }.map(\.node)
+        }
+
         /// The nodes that should have a copy of the group, according to its newest membership.
         func wanted(_ group: GroupID) -> [NodeID] {
             let copies = segments.filter { $0.segment.group == group.value }.map(\.segment)
