@@ -36,7 +36,7 @@ extension VolumeInspector {
 
     func stat(_ view: View, json: Bool, emit: (String) -> Bool) throws {
         let namespace = try view.reader.namespace(
-            at: view.vdl, from: view.members(of: .namespace).map(\.node), complete: view.complete(.namespace))
+            at: view.vdl, from: view.members(of: .namespace), complete: view.complete(.namespace))
         let groups = view.groups.map { group in
             let copies = view.segments.filter { $0.segment.group == group.value }
             let newest = copies.max { $0.segment.membership < $1.segment.membership }?.segment

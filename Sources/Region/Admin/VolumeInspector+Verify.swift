@@ -160,7 +160,7 @@ extension VolumeInspector {
             } catch { fail(&work, node, "its namespace", error) }
         }
         return try first?.namespace
-            ?? reader.namespace(at: vdl, from: work.view.members(of: .namespace).map(\.node), complete: complete)
+            ?? reader.namespace(at: vdl, from: work.view.members(of: .namespace), complete: complete)
     }
 
     /// Checks that the copies agree on the namespace and on every block.

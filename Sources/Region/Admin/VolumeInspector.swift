@@ -57,9 +57,7 @@ struct VolumeInspector {
 
         var groups: [GroupID] { Set(segments.map { GroupID($0.segment.group) }).sorted() }
 
-        func members(of group: GroupID) -> [(node: NodeID, scl: LSN)] {
-            segments.filter { $0.segment.group == group.value }.map { ($0.node, LSN($0.segment.scl)) }
-        }
+        func members(of group: GroupID) -> [NodeID] { segments.filter { $0.segment.group == group.value }.map(\.node) }
 
         /// The nodes whose copy of the group reaches `lsn`, and is neither cut off nor being copied from a peer.
         func servers(of group: GroupID, reaching lsn: LSN) -> [NodeID] {

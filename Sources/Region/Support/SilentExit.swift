@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Foundation
 internal import StorageNode
 
 extension ChildProcess.Exit {
     /// Describes the end of a process that left no reason in `file`, perhaps for lack of space.
     func unexplained(in file: String) -> String {
-        let folder = String(file[..<(file.lastIndex(of: "/") ?? file.endIndex)])
+        let folder = (file as NSString).deletingLastPathComponent
         guard case .code = self, DiskSpace(at: folder)?.free == 0 else { return "ended with \(self)" }
         return "ended with \(self), and the disk of \(folder) is full"
     }
