@@ -5,7 +5,7 @@ internal import Region
 
 /// Foundation drops the work of a thread that it cannot create, so a region that runs out of threads hangs.
 enum ThreadLimit {
-    /// An idle region has about 100 threads and processes. Each client of PostgreSQL adds one.
+    /// A region hung with a limit of 64. This leaves a margin for PostgreSQL's clients, which are a process each.
     private static let least: rlim_t = 256
 
     /// Throws if `RLIMIT_NPROC` is too low for a region. It does not apply to root: getrlimit(2).
