@@ -14,8 +14,8 @@ package import VolumeModel
 /// with zeros before it is used and reused when its content is in layers, so that an append writes data only and never
 /// waits for the file system's own journal. Each append begins at a multiple of `JournalFile.alignment`, with zeros
 /// between. A new file starts with each segment's state (`checkpoint`), so that older files can go as soon as their
-/// batches are in layers. With thousands of segments a checkpoint is large (about 30 MB on a host with a full 128 TiB),
-/// so some files then omit it.
+/// batches are in layers. With thousands of segments a checkpoint is large (30 MB or more with a full 128 TiB), so
+/// some files then omit it.
 ///
 /// A device loses whole blocks, and a single block could hold the records of all six nodes. An append therefore has two
 /// halves in separate blocks. Promises, tenures and floors are in both. If more nodes take part than a zone has, the
@@ -44,6 +44,8 @@ package final class Journal {
     private var checkpoint: (sequence: UInt64, bytes: UInt64, end: UInt64) = (0, 0, 0)
     /// Counts appends, each of which is one flush.
     private var appends: UInt8 = 0
+    /// Where failed appends began, each the last in its file. They may have left some of their entries.
+    private var failedAppends: [UInt64: Int] = [:]
     private let spares: SpareFiles
 
     package private(set) var flushes: UInt64 = 0
@@ -210,6 +212,8 @@ package final class Journal {
         checkpoint: [JournalEntry]?, made make: (_ path: String) throws(StorageFailure) -> Void
     ) throws(StorageFailure) {
         closeFile()
+        // One broken file must not keep the journal from going on in another.
+        failedAppends = failedAppends.filter { !cutOff(at: $0.value, inFile: $0.key) }
         let next = sequence + 1
         let path = path(of: next)
         try make(path)
@@ -225,6 +229,16 @@ package final class Journal {
         guard failure == 0 else { throw StorageFailure("start journal file \(next)", path: path, errno: failure) }
         do { try Directory.sync(directory) } catch { throw StorageFailure(file: error) }
         if checkpoint != nil { self.checkpoint = (next, UInt64(offset), bytesWritten) }
+    }
+
+    /// A later file would make the remains of a failed append look flushed and damaged, which can block a takeover.
+    /// They are not overwritten, because their blocks may be bad. The file is then too short to be reused.
+    /// - Returns: whether they are gone
+    private func cutOff(at offset: Int, inFile sequence: UInt64) -> Bool {
+        let fd = open(path(of: sequence), O_WRONLY | O_CLOEXEC)
+        guard fd >= 0 else { return errno == ENOENT }
+        defer { close(fd) }
+        return ftruncate(fd, off_t(offset)) == 0 && fsync(fd) == 0
     }
 
     /// A closure that prepares the next file, once this one is half full. It is slow, and needs no lock.
@@ -256,6 +270,7 @@ package final class Journal {
     package func append(_ entries: [JournalEntry]) throws(StorageFailure) {
         let failure = current.map { write(entries, to: $0) } ?? EBADF
         flushes += 1
+        if failure != 0, current != nil { failedAppends[sequence] = offset }
         guard failure == 0 else { throw StorageFailure("append to the journal", path: directory, errno: failure) }
     }
 

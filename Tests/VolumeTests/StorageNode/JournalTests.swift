@@ -273,6 +273,33 @@ import VolumeModel
         }
     }
 
+    @Test func `the remains of a failed append are not reported as lost`() throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: 4 << 20)
+            try journal.rotate(checkpoint: [])
+            try journal.append([Self.entry(1)])
+            // The first megabyte of this payload is written before the oversized tenure is refused.
+            let payload = ByteBuffer(repeating: 7, count: 3 << 19)
+            let header = BatchHeader(
+                volume: VolumeID(1), group: .namespace, epoch: VolumeEpoch(1), membershipEpoch: MembershipEpoch(1),
+                start: LSN(200), end: LSN(300), previous: LSN(200), payloadBytes: 3 << 19, payloadCRC: payload.checksum)
+            let tenure = Tenure(
+                truncations: Array(
+                    repeating: Truncation(epoch: VolumeEpoch(1), from: .zero, bound: .zero), count: 1 << 20),
+                membership: Membership(epoch: MembershipEpoch(1), sets: [[Self.segment.node]]))
+            #expect(throws: StorageFailure.self) {
+                try journal.append([
+                    JournalEntry(segment: Self.segment, record: .batch(header, vdl: .zero), payload: payload),
+                    JournalEntry(segment: Self.segment, record: .tenure(tenure)),
+                ])
+            }
+            try journal.rotate(checkpoint: [
+                JournalEntry(segment: Self.segment, record: .epoch(VolumeEpoch(1), claimant: 1))
+            ])
+            #expect(try Self.read(try Journal(directory: directory, fileBytes: 4 << 20)) == ([LSN(200)], []))
+        }
+    }
+
     /// Its flush completed, so it may have been acknowledged.
     @Test func `a scan of a live journal reports damage in the last append too`() throws {
         try Self.withDirectory { directory in
