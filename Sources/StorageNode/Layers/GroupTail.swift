@@ -24,6 +24,9 @@ package final class GroupTail: Sendable {
         var dropped = LSN.zero
     }
 
+    /// About what a part's bookkeeping takes.
+    private static let partBytesMin = 384
+
     private let state = UnfairMutex(State())
     private let sealer: PartSealer
     let volume: VolumeID
@@ -44,8 +47,8 @@ package final class GroupTail: Sendable {
     /// - Returns: whether the tail was empty before
     @discardableResult
     package func add(_ header: BatchHeader, _ payload: ByteBuffer) -> Bool {
-        let weight =
-            header.isEstimateSure ? header.estimate : max(header.estimate, sealer.openedBytes(of: payload, header) ?? 0)
+        let opened = header.isEstimateSure ? nil : sealer.openedBytes(of: payload, header)
+        let weight = opened.map { max($0, Self.partBytesMin) } ?? header.estimate
         return state.withLock { state in
             let before = state.bytes
             let replaced = state.sealed.updateValue((header, payload, weight), forKey: header.end.value)
@@ -163,7 +166,10 @@ extension BatchHeader {
     /// than 16-fold.
     fileprivate var estimate: Int { max(Int(payloadBytes), min(batchBytes, 16 * Int(payloadBytes))) }
 
-    /// False if the records may be much longer: LZ4 reaches 255-fold. The length must then be read from the payload,
-    /// which is short in that case.
-    fileprivate var isEstimateSure: Bool { batchBytes <= max(estimate, PartSealer.least) }
+    /// False if the records may be much longer, since LZ4 reaches 255-fold, or much shorter, since they are one group's
+    /// share of the batch. The length must then be read from the payload.
+    fileprivate var isEstimateSure: Bool {
+        let isAlone = group == .namespace && participants.isEmpty
+        return batchBytes <= max((isAlone ? 16 : 3) * Int(payloadBytes), PartSealer.least)
+    }
 }

@@ -64,6 +64,19 @@ import VolumeModel
         #expect(weight.contains(tail.weight(of: header)))
     }
 
+    /// Otherwise writes all over a large volume would seem to fill the memory, and be cut into tiny layers.
+    @Test(arguments: [10_000, 1_000_000])
+    func `a part is not weighed by the rest of its batch`(batch: UInt64) {
+        let sealer = PartSealer(group: GroupID(7), dataKey: DataKey(size: .bits256))
+        let tail = GroupTail(volume: VolumeID(1), group: GroupID(7), sealer: sealer)
+        var header = headers[0]
+        (header.group, header.end) = (GroupID(7), LSN(batch))
+        let payload = sealer.seal(ByteBuffer(repeating: 1, count: 2000), header)
+        header.payloadBytes = UInt32(payload.readableBytes)
+        tail.add(header, payload)
+        #expect(tail.weight(of: header) == 2000)
+    }
+
     @Test func `an annulled part is removed from the index`() throws {
         _ = try index(from: 0)
         tail.discard(headers[9])
