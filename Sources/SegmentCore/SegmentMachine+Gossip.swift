@@ -45,6 +45,9 @@ extension SegmentMachine {
         return isQuiet && tenure.membership.nodes.allSatisfy { $0 == node || agrees($0) }
     }
 
+    /// Whether a tick would do nothing but poll a peer, which can wait.
+    public var isOnlyPolling: Bool { isQuiet && ticksFed == 0 }
+
     /// Whether there are no holes and every record was already on disk a tick ago.
     private var isQuiet: Bool { loose.isEmpty && lastToken <= tickTokens.previous }
 

@@ -11,6 +11,10 @@ internal import VolumeModel
 
 /// Start-up, shutdown and periodic work.
 extension StorageHost {
+    /// How many segments without news may poll their peers in one tick. After a takeover during an outage all of them
+    /// want to, until it ends, and commits wait while they do.
+    private static let pollsPerTick = 512
+
     /// Replays the journal, opens the port, starts the background work.
     package func start() throws {
         for node in nodes { watchDisk(of: node) }
@@ -173,17 +177,21 @@ extension StorageHost {
     private func gossip(in state: inout State) {
         let segments = state.restless
         state.restless = []
+        var ticked: [HostedSegment] = []
+        var polls = 0
         for segment in segments where !segment.isReleased {
-            let isHeard = state.hears(segment.id.node)
-            if isHeard {
-                var random = SystemRandomNumberGenerator()
-                withMachine(segment.id, in: &state) { machine, actions in
-                    machine.tick(random: &random, into: &actions)
-                }
-            }
             // A segment that is still replaying may look settled.
-            segment.isRestless = !isHeard || !segment.machine.isSettled
-            if segment.isRestless { state.restless.append(segment) }
+            guard state.hears(segment.id.node), polls < Self.pollsPerTick || !segment.machine.isOnlyPolling else {
+                state.restless.append(segment)
+                continue
+            }
+            if segment.machine.isOnlyPolling { polls += 1 }
+            var random = SystemRandomNumberGenerator()
+            withMachine(segment.id, in: &state) { machine, actions in machine.tick(random: &random, into: &actions) }
+            segment.isRestless = !segment.machine.isSettled
+            if segment.isRestless { ticked.append(segment) }
         }
+        // Those that were passed over come first next time.
+        state.restless += ticked
     }
 }

@@ -14,7 +14,7 @@ extension StorageHost {
         var directories: [NodeID: String] = [:]
         var disks: [NodeID: WatchedDisk] = [:]
         var segments: [SegmentID: HostedSegment] = [:]
-        /// Segments that gossip at every tick: a superset of those that are not settled.
+        /// Segments that gossip: a superset of those that are not settled.
         var restless: [HostedSegment] = []
         var tails: [GroupKey: GroupTail] = [:]
         /// The groups whose tails hold something, and maybe some whose tails do not any more.
