@@ -7,7 +7,7 @@ public import VolumeModel
 /// Each is held under a lease, so that a holder that dies does not hold it for ever; a holder that lives renews in
 /// time. Times are the caller's monotonic nanoseconds.
 public struct ReadPins: Sendable {
-    /// The longest lease, nanoseconds, and the most holders. To compare all copies of a volume may take a day.
+    /// The longest lease, nanoseconds, and the most holders per volume. To compare all its copies may take a day.
     public static let leaseMax: Int64 = 86_400_000_000_000
     public static let holdersMax = 1024
 
@@ -27,7 +27,9 @@ public struct ReadPins: Sendable {
     {
         forget(before: now)
         let holder = Holder(volume: volume, number: number)
-        guard leases[holder] != nil || leases.count < Self.holdersMax else { return false }
+        guard leases[holder] != nil || leases.keys.count(where: { $0.volume == volume }) < Self.holdersMax else {
+            return false
+        }
         leases[holder] = (lsn, now + min(lease, Self.leaseMax))
         return true
     }

@@ -35,8 +35,8 @@ extension StorageHost {
             return try blaming(id, layers) { try layers.namespace(at: at, tail: tail).encoded }
         case .log(let volume, let group, let node, let after, let limit):
             return try log(SegmentID(volume: volume, group: group, node: node), after: after, limit: limit)
-        case .inventory:
-            return try HostInventory(nodes: status()).encoded
+        case .inventory(let volume):
+            return try HostInventory(nodes: status(ofNamespace: volume)).encoded
         case .lineage(let peer):
             return answerLineage(peer)
         case .pin(let volume, let node, let holder, let at, let seconds):

@@ -19,8 +19,8 @@ public enum ServiceCall: Hashable, Sendable {
         complete: LSN)
     /// The log parts that a node retains after an LSN, oldest first, opened.
     case log(volume: VolumeID, group: GroupID, node: NodeID, after: LSN, limit: UInt32)
-    /// JSON about the process's nodes and segments.
-    case inventory
+    /// JSON about the process's nodes and segments: all, or only group 0 of one volume.
+    case inventory(namespaceOf: VolumeID? = nil)
     /// Begins to copy a segment's layers, which must hold everything up to `atLeast`: answered with a u64 number for
     /// the copy, the segment's floor, and the description of its layers.
     case layers(volume: VolumeID, group: GroupID, node: NodeID, atLeast: LSN)
@@ -78,7 +78,7 @@ public enum ServiceCall: Hashable, Sendable {
             buffer.writeMultipleIntegers(volume.value, node.value, at.value, complete.value, endianness: .little)
         case .log(let volume, let group, let node, let after, let limit):
             buffer.writeMultipleIntegers(volume.value, group.value, node.value, after.value, limit, endianness: .little)
-        case .inventory: break
+        case .inventory(let volume): if let volume { buffer.writeInteger(volume.value, endianness: .little) }
         case .layers(let volume, let group, let node, let atLeast):
             buffer.writeMultipleIntegers(volume.value, group.value, node.value, atLeast.value, endianness: .little)
         case .layerContent(let copy, let layer, let offset, let count):
@@ -133,7 +133,7 @@ public enum ServiceCall: Hashable, Sendable {
             else { return nil }
             self = .log(
                 volume: VolumeID(volume), group: GroupID(group), node: NodeID(node), after: LSN(after), limit: limit)
-        case 5: self = .inventory
+        case 5: self = .inventory(namespaceOf: buffer.readInteger(endianness: .little).map { VolumeID($0) })
         case 6:
             guard
                 let (volume, group, node, atLeast) = buffer.readMultipleIntegers(

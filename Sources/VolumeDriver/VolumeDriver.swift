@@ -108,6 +108,8 @@ package final class VolumeDriver: Sendable {
     let changes = EventCount()
     /// Signalled when the driver fails or detaches. Separate from `changes`, which is signalled on every commit.
     let ended = EventCount()
+    /// Held while a mount reads the namespace again, which all its fetch threads may need at once.
+    let refreshing = Mutex<Void>(())
     let pump = StoppableThread()
     let keeper = StoppableThread()
     /// Wakes the keeper.

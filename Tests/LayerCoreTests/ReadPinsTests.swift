@@ -41,6 +41,7 @@ import VolumeModel
             #expect(pins.hold(LSN(30), of: volume, by: holder, from: 0, for: 100) == true)
         }
         #expect(pins.hold(LSN(30), of: volume, by: UInt64.max, from: 99, for: 100) == false)
+        #expect(pins.hold(LSN(30), of: VolumeID(77), by: 0, from: 99, for: 100) == true, "each volume has its limit")
         #expect(pins.hold(LSN(30), of: volume, by: 0, from: 99, for: 100) == true)
         #expect(pins.hold(LSN(30), of: volume, by: UInt64.max, from: 100, for: 100) == true)
     }

@@ -171,7 +171,7 @@ import X509
             defer { client.close() }
             // A refusal reaches a client after its own part of the handshake, so more than one attempt is made here.
             for _ in 0..<50 {
-                if (try? client.call(.inventory)) != nil { return true }
+                if (try? client.call(.inventory())) != nil { return true }
                 Thread.sleep(forTimeInterval: 0.01)
             }
             return false

@@ -121,10 +121,17 @@ package struct HostInventory: Codable, Sendable {
 extension StorageHost {
     /// Never waits for a flush: a cluster's writer may be paused while its next reader polls all nodes for their
     /// progress.
-    package func status() -> [NodeStatus] {
+    ///
+    /// - Parameter volume: if given, only its group 0 is listed, at a cost that does not grow with the region
+    package func status(ofNamespace volume: VolumeID? = nil) -> [NodeStatus] {
         let (nodes, glances) = state.withLock { state in
             let isolated = state.isolated
-            let glances = state.segments.map { SegmentGlance($1, isIsolated: isolated.contains($0.node)) }
+            let some = volume.map { volume in
+                state.nodes.compactMap { state.segments[SegmentID(volume: volume, group: .namespace, node: $0)] }
+            }
+            let glances = (some ?? Array(state.segments.values)).map {
+                SegmentGlance($0, isIsolated: isolated.contains($0.id.node))
+            }
             return (state.nodes.map { Self.status(of: $0, in: state) }, glances)
         }
         return nodes.map { node in

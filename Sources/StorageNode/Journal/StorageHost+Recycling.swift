@@ -27,13 +27,13 @@ extension StorageHost {
                 logger.error("cannot copy old entries to the end of the journal", metadata: ["error": "\(error)"])
             }
             let trim = device.withLock { device in
-                let (out, released) = state.withLock { state in
-                    let isSettled = !state.queue.contains(where: \.record.isFloor)
-                    return (
-                        state.absentees,
-                        // A floor counts only once it is on disk.
-                        isSettled ? state.segments.mapValues(\.machine.released) : nil
-                    )
+                let ids = device.journal.ends.dropLast().flatMap(\.keys)
+                let (out, released) = state.withLock { state -> ([Absentee], [SegmentID: LSN]?) in
+                    // A floor counts only once it is on disk.
+                    guard !state.queue.contains(where: \.record.isFloor) else { return ([], nil) }
+                    var released: [SegmentID: LSN] = [:]
+                    for id in ids where released[id] == nil { released[id] = state.segments[id]?.machine.released }
+                    return (state.absentees, released)
                 }
                 guard let released else { return device.journal.trimming }
                 device.journal.recycle(before: out.map { carried[$0]?.lowerBound ?? 0 }.min() ?? .max) { released[$0] }

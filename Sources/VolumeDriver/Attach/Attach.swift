@@ -160,7 +160,8 @@ extension VolumeDriver {
             return segment
         }
         let found = transport.answers(
-            from: nodes, enough: enough, atOnce: nodes.count, to: { _ in .inventory }, read: read)
+            from: nodes, enough: enough, atOnce: nodes.count,
+            to: { _ in .inventory(namespaceOf: configuration.volume) }, read: read)
         var (vdl, end) = (LSN.zero, LSN.zero)
         for segment in found.good {
             vdl = max(vdl, LSN(min(segment.scl, segment.vdl)))

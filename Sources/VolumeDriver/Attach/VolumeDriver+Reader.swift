@@ -7,6 +7,7 @@ internal import NamespaceCore
 internal import QuorumCore
 internal import StorageNode
 internal import StorageWire
+internal import Synchronization
 package import VolumeModel
 
 /// Driver operations for clusters with several instances.
@@ -64,11 +65,15 @@ extension VolumeDriver {
     /// Brings a mount's namespace up to its read point. Asks a storage node if that has moved.
     @discardableResult
     func refreshView() throws -> Namespace {
-        let (lsn, required, view) = core.withLock { ($0.vdl, $0.required, $0.view) }
-        if let view, view.lsn == lsn { return view.namespace }
-        let namespace = try readNamespace(at: lsn, required: required, recovered: nil)
-        core.withLock { if lsn > $0.view?.lsn ?? .zero { $0.view = (lsn, namespace) } }
-        return namespace
+        func current() -> Namespace? { core.withLock { $0.view?.lsn == $0.vdl ? $0.view?.namespace : nil } }
+        return try current()
+            ?? refreshing.withLock { _ in
+                if let namespace = current() { return namespace }
+                let (lsn, required) = core.withLock { ($0.vdl, $0.required) }
+                let namespace = try readNamespace(at: lsn, required: required, recovered: nil)
+                core.withLock { if lsn > $0.view?.lsn ?? .zero { $0.view = (lsn, namespace) } }
+                return namespace
+            }
     }
 
     /// Above the id of every file that the engine has created so far.

@@ -60,7 +60,7 @@ package final class VolumeReader: Sendable {
         func status(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus? {
             try HostInventory(decoding: answer).nodes.first { $0.node == node }
         }
-        let found = transport.answers(fromAll: nodes, to: { _ in .inventory }, read: status).good
+        let found = transport.answers(fromAll: nodes, to: { _ in .inventory() }, read: status).good
             .compactMap { $0 }.sorted { $0.node < $1.node }
         return (found, transport.nodes.filter { node in !found.contains { $0.node == node } })
     }

@@ -132,7 +132,7 @@ import VolumeModel
             Frame.result(1, isError: false, ByteBuffer(string: "pieces")).write(to: &frames)
             frames.withUnsafeReadableBytes { bytes in _ = Glibc.send(peer, bytes.baseAddress, bytes.count, 0) }
         }
-        let answer = try client.call(.inventory)
+        let answer = try client.call(.inventory())
         #expect(String(buffer: answer) == "in three pieces")
     }
 
@@ -199,6 +199,6 @@ import VolumeModel
         close(listener)
         client.close()
         #expect(!client.isWritable)
-        #expect(throws: CallFailure.self) { try client.call(.inventory) }
+        #expect(throws: CallFailure.self) { try client.call(.inventory()) }
     }
 }

@@ -170,7 +170,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
             .digests(
                 volume: v, group: GroupID(2), node: n, file: FileID(3), first: 4, count: 5, at: LSN(6), complete: LSN(7)
             ),
-            .log(volume: v, group: GroupID(2), node: n, after: LSN(3), limit: 4), .inventory,
+            .log(volume: v, group: GroupID(2), node: n, after: LSN(3), limit: 4), .inventory(),
             .layers(volume: v, group: GroupID(2), node: n, atLeast: LSN(3)),
             .layerContent(copy: 1, layer: 2, offset: 3, count: 4), .timeline(volume: v, node: n, around: LSN(7)),
             .pin(volume: v, node: n, holder: 2, at: LSN(3), seconds: 4), .audit(volume: v, node: n),
@@ -189,5 +189,8 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         }
         #expect(
             encoded { calls[10].write(to: &$0) } == "0b88776655443322110100000001610900000003000000")
+        var buffer = ByteBuffer()
+        ServiceCall.inventory(namespaceOf: v).write(to: &buffer)
+        #expect(ServiceCall(readingFrom: &buffer) == .inventory(namespaceOf: v))
     }
 }
