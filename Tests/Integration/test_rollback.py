@@ -3,6 +3,11 @@
 
 import contextlib
 import shutil
+import subprocess
+
+import pytest
+
+from harness.region import until
 
 
 @contextlib.contextmanager
@@ -47,3 +52,37 @@ def test_a_restored_zone_cannot_undo_commits(make_region):
     region.fault("kill-az", "b")
     with region.connect() as connection:
         assert connection.execute("UPDATE kept SET answer = answer + 1 RETURNING answer").fetchall() == [(43,)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_a_node_on_another_disk_serves_no_discarded_history(make_region, tmp_path, layout):
+    """The data directory is restored from a copy, but not the directory of a node that has its own."""
+    region = make_region(layout=layout, arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT n, 'before' AS state FROM generate_series(1, 1000) n")
+    region.command("volume", "replace", "a1", "--directory", tmp_path / "a3")
+    region.down()
+    subprocess.run(["cp", "-a", region.directory, tmp_path / "copy"], check=True)
+
+    region.up()
+    with region.connect() as connection:
+        connection.execute("UPDATE kept SET state = 'discarded'")
+        connection.execute("CHECKPOINT")
+    region.command("backup", "create", "layered")
+    region.down()
+    shutil.rmtree(region.directory)
+    (tmp_path / "copy").rename(region.directory)
+
+    for _ in range(3):
+        region.up()
+        assert [node["id"] for node in region.status()["nodes"] if node["state"] == "failed"] == ["a3"]
+        region.down()
+    region.up()
+    region.command("volume", "replace", "a3")
+    until("the old node's directory is gone", lambda: not (tmp_path / "a3").exists(), 30)
+    region.command("volume", "detach-cache")
+    region.command("volume", "verify")
+    with region.connect() as connection:
+        assert connection.execute("SELECT DISTINCT state FROM kept").fetchall() == [("before",)]

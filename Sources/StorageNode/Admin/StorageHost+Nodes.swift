@@ -52,7 +52,8 @@ extension StorageHost {
         }
         closeLayers(of: node)
         // A user may have chosen the directory and put other files there since.
-        for name in disk.names(in: path) where VolumeID(text: name) != nil || name == "probe" {
+        for name in disk.names(in: path) {
+            guard VolumeID(text: name) != nil || name == "probe" || name.hasPrefix("lineage") else { continue }
             disk.removeTree("\(path)/\(name)")
         }
         _ = disk.perform { rmdir(path) }

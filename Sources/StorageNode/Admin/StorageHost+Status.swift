@@ -158,7 +158,7 @@ extension StorageHost {
     private static func status(of node: NodeID, in state: State) -> NodeStatus {
         let (condition, reason): (NodeStatus.State, String?) =
             if state.rolledBack.contains(node) {
-                (.failed, "its directory was restored from an older copy (run `borealis volume replace \(node)`)")
+                (.failed, "its journal was restored from an older copy (run `borealis volume replace \(node)`)")
             } else if state.down.contains(node) {
                 (.down, "stopped by a fault; `borealis fault heal` starts it")
             } else if let failure = state.deviceFailure ?? state.failed[node] {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Files
+internal import LayerStore
 internal import Locks
 internal import Logging
 internal import NIOCore
@@ -13,6 +14,9 @@ internal import VolumeModel
 ///
 /// A write quorum spans two processes, and whichever starts later compares its `Lineage` with the other's before it
 /// serves a driver. One exchange lets both sides judge themselves.
+///
+/// A node's directory on another disk is a witness too. If only the journal was restored, its layers have a history
+/// that the volume is about to replace, and would be served under the same LSNs.
 extension StorageHost {
     /// How long a start waits for the remaining peers, which may be down, once the first has answered.
     private static let witnessLimit = Duration.seconds(2)
@@ -25,7 +29,23 @@ extension StorageHost {
         // The last process may have died between the file's rename and this sync.
         try Directory.sync(configuration.directory)
         lineageFile.withLock { $0 = file }
-        state.withLock { $0.rolledBack = file.rolledBack }
+        let later = state.withLock { $0.directories }.filter { node, directory in
+            let seen = disk(of: node).perform { try? LineageFile.read(from: "\(directory)/lineage") } ?? nil
+            return seen.map { file.lineage.isRolledBack(accordingTo: $0.lineage) } ?? false
+        }
+        state.withLock { $0.rolledBack = file.rolledBack.union(later.keys) }
+        guard !later.isEmpty else { return }
+        logger.critical("nodes have later layers than the journal, and are offline", metadata: ["nodes": "\(later)"])
+        // In memory even if it cannot be saved, so that no later generation is saved without it.
+        lineageFile.withLock { $0.rolledBack.formUnion(later.keys) }
+    }
+
+    /// Leaves the generation of this start in the directories of nodes that have their own.
+    private func tellNodeDirectories() {
+        let file = lineageFile.withLock { $0 }
+        for (node, directory) in state.withLock({ $0.directories }) where !file.rolledBack.contains(node) {
+            _ = disk(of: node).perform { try? file.write(to: "\(directory)/lineage") }
+        }
     }
 
     /// Whether the peers have had their chance to say that this directory is an older copy. Waits long enough for a
@@ -33,7 +53,12 @@ extension StorageHost {
     func awaitWitnesses() -> Bool { isWitnessed.wait(Self.witnessLimit * 2) }
 
     func runLineage() {
-        guard links.count > 0 else { return isWitnessed.open() }
+        var journaled: UInt64 = 0
+        guard links.count > 0 else {
+            isWitnessed.open()
+            advance(since: &journaled)
+            return tellNodeDirectories()
+        }
         // No limit, because a process is no quorum on its own. Had it advanced alone, an older copy could catch up with
         // the generation that exposes it.
         askPeers { !$0.isEmpty }
@@ -44,12 +69,12 @@ extension StorageHost {
         }
         askPeers { $0.count >= links.count }
         // Otherwise a copy made while the process was down would pass for its state after the first commits.
-        var journaled: UInt64 = 0
         let present = witnessCount
         if let generation = advance(since: &journaled) {
             askPeers { $0.values.count { $0 >= generation } >= present }
         }
         isWitnessed.open()
+        tellNodeDirectories()
         while !isStopping.load(ordering: .acquiring) {
             rest(milliseconds: configuration.generationMilliseconds)
             advance(since: &journaled)
