@@ -5,6 +5,8 @@ struct S3Refusal: Error, CustomStringConvertible {
     var status: UInt
     /// Such as `NoSuchKey`.
     var code: String
+    /// The server's explanation.
+    var message: String?
     /// Method and object.
     var request: String
     /// The bucket's region, if it differs from the requested one.
@@ -22,6 +24,8 @@ struct S3Refusal: Error, CustomStringConvertible {
         return switch status {
         case _ where code == "NoSuchBucket": "create the bucket, or correct its name"
         case _ where code == "RequestTimeTooSkewed": "correct this machine's clock"
+        case _ where ["InvalidRequest", "InvalidArgument"].contains(code) && message != nil:
+            String(String.UnicodeScalarView((message ?? "").unicodeScalars.prefix(200).filter { $0 >= " " }))
         case 400..<404: "check the credentials, which have to allow listing, reading, writing and deleting"
         default: "check the server, and try again"
         }

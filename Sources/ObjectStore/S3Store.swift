@@ -20,6 +20,8 @@ struct S3Store: ObjectStore {
     /// restore starts over if one fails.
     private static let attempts = (objects: 6, files: 9)
     private static let timeout = TimeAmount.seconds(60)
+    /// Files take at most half of the client's eight connections to a server, so that other requests get through.
+    private static let uploads = DispatchSemaphore(value: 4)
 
     /// Redirects are disabled because they would need a new signature. Refused connections are retried only by
     /// `request`, since the client's own retries would make each attempt take ten seconds.
@@ -49,13 +51,17 @@ struct S3Store: ObjectStore {
     }
 
     func put(_ name: String, file path: String) throws {
+        Self.uploads.wait()
+        defer { Self.uploads.signal() }
         _ = try request(.PUT, name, body: .file(try UploadFile(path)), attempts: Self.attempts.files)
     }
 
     func get(_ name: String) throws -> Data? {
-        do {
-            return Data(buffer: try request(.GET, name).body)
-        } catch let refusal as S3Refusal where refusal.isAbsence { return nil }
+        do { return Data(buffer: try request(.GET, name).body) } catch let refusal as S3Refusal {
+            // Ceph answers 403 for a missing object if listing is allowed only under a prefix.
+            if refusal.isAbsence || refusal.status == 403 && (try? list(name).contains(name)) == false { return nil }
+            throw refusal
+        }
     }
 
     func get(_ name: String, file path: String) throws {
@@ -113,16 +119,30 @@ struct S3Store: ObjectStore {
 
     // MARK: - Requests
 
+    /// The signature covers the SHA-256. A bucket with Object Lock also demands the MD5.
+    private struct Digests {
+        private var (strong, weak) = (SHA256(), Insecure.MD5())
+        var sha256: String { strong.finalize().hexadecimal }
+        var md5: String { Data(weak.finalize()).base64EncodedString() }
+
+        mutating func add(_ bytes: ByteBuffer) {
+            strong.update(data: bytes.readableBytesView)
+            weak.update(data: bytes.readableBytesView)
+        }
+    }
+
     private enum Content {
         case bytes(ByteBuffer)
         case file(UploadFile)
 
-        var hash: String {
+        var digests: Digests {
             get throws {
+                var digests = Digests()
                 switch self {
-                case .bytes(let bytes): SHA256.hash(data: bytes.readableBytesView).hexadecimal
-                case .file(let file): try file.hash()
+                case .bytes(let bytes): digests.add(bytes)
+                case .file(let file): try file.forEachPiece { digests.add($0) }
                 }
+                return digests
             }
         }
 
@@ -144,14 +164,14 @@ struct S3Store: ObjectStore {
         _ method: HTTPMethod, _ name: String?, query: [(String, String)] = [], headers: [(String, String)] = [],
         body: Content? = nil, attempts: Int = Self.attempts.objects
     ) throws -> Answer {
-        let hash = try (body ?? .bytes(ByteBuffer())).hash
+        let digests = try body?.digests ?? Digests()
         var pause: UInt32 = 100_000
         var left = attempts
         while true {
             left -= 1
             let credentials = try S3Credentials(environment: environment)
             do {
-                return try once(method, name, query: query, headers: headers, body: body, hash: hash, credentials)
+                return try once(method, name, query: query, headers: headers, body: body, digests, credentials)
             } catch {
                 if let refusal = error as? S3Refusal, !refusal.isPassing || left == 0 { throw refusal }
                 guard left > 0 else {
@@ -167,7 +187,7 @@ struct S3Store: ObjectStore {
 
     private func once(
         _ method: HTTPMethod, _ name: String?, query: [(String, String)], headers: [(String, String)], body: Content?,
-        hash: String, _ credentials: S3Credentials
+        _ digests: Digests, _ credentials: S3Credentials
     ) throws -> Answer {
         let path = bucket.root + (name.map { bucket.prefix + $0 } ?? "")
         let text = query.sorted { $0.0 < $1.0 }.map { "\($0.0)=\(PercentEncoding.encode($0.1.utf8))" }
@@ -175,9 +195,10 @@ struct S3Store: ObjectStore {
         var message = HTTPRequestMessage(
             method: method.rawValue, path: path, query: text, headers: [("host", bucket.host)], body: [])
         if let token = credentials.sessionToken { message.headers.append(("x-amz-security-token", token)) }
-        message.headers.append(("x-amz-content-sha256", hash))
+        message.headers.append(("x-amz-content-sha256", digests.sha256))
+        if body != nil { message.headers.append(("content-md5", digests.md5)) }
         SignatureV4.sign(
-            &message, bodyHash: hash, accessKey: credentials.accessKey, secretKey: credentials.secretKey,
+            &message, bodyHash: digests.sha256, accessKey: credentials.accessKey, secretKey: credentials.secretKey,
             region: bucket.region, service: "s3",
             at: Timestamp(milliseconds: Int64(Date().timeIntervalSince1970 * 1000)))
         let request = try HTTPClient.Request(
@@ -196,6 +217,7 @@ struct S3Store: ObjectStore {
             throw S3Refusal(
                 status: answer.status.code,
                 code: Self.values(of: "Code", in: text).first ?? answer.status.reasonPhrase,
+                message: Self.values(of: "Message", in: text).first,
                 request: "\(method.rawValue) \(name ?? "the list")", region: region == bucket.region ? nil : region)
         }
         return Answer(headers: answer.headers, body: content)
@@ -236,15 +258,13 @@ private final class UploadFile: Sendable {
         return buffer
     }
 
-    func hash() throws -> String {
-        var hash = SHA256()
+    func forEachPiece(_ body: (ByteBuffer) -> Void) throws {
         var at: Int64 = 0
         while at < length {
             let piece = try piece(at: at)
-            hash.update(data: piece.readableBytesView)
+            body(piece)
             at += Int64(piece.readableBytes)
         }
-        return hash.finalize().hexadecimal
     }
 
     func send(to writer: HTTPClient.Body.StreamWriter, from offset: Int64 = 0) -> EventLoopFuture<Void> {

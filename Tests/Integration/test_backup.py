@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups: a cluster can be restored to a snapshot or any point in time, even if it or its whole region is gone."""
 
+import base64
 import concurrent.futures
 import contextlib
+import hashlib
+import io
 import json
 import os
 import pathlib
@@ -10,13 +13,15 @@ import re
 import shutil
 import signal
 import sqlite3
+import threading
 import time
 import urllib.parse
 
 import psycopg
 import pymysql
 import pytest
-from moto.server import ThreadedMotoServer
+import werkzeug.serving
+from moto.server import ThreadedMotoServer, create_backend_app
 
 from harness.cluster import remove
 from harness.commits import TABLE, Committer
@@ -252,6 +257,39 @@ def test_another_region(make_region, tmp_path, monkeypatch):
             assert cursor.fetchone() == checksum
     finally:
         server.stop()
+
+
+@pytest.mark.long
+def test_a_strict_bucket(make_region, monkeypatch):
+    """It demands checksums, as with Object Lock, and hides whether an object is missing, as Ceph can."""
+    s3 = create_backend_app("s3")
+
+    @werkzeug.Request.application
+    def strict(request):
+        def refusal(status, code):
+            return werkzeug.Response(f"<Error><Code>{code}</Code></Error>", status)
+        content = request.get_data()
+        if request.method == "PUT" and request.content_md5 != base64.b64encode(hashlib.md5(content).digest()).decode():
+            return refusal(400, "InvalidRequest")
+        answer = werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
+        return refusal(403, "AccessDenied") if answer.status_code == 404 else answer
+
+    assert werkzeug.Client(s3).put("/strict").status_code == 200
+    server = werkzeug.serving.make_server("127.0.0.1", free_port(), strict, threaded=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
+    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
+    try:
+        region = make_region(arguments=["--no-api", "--backups", f"s3://strict?endpoint=http://127.0.0.1:{server.port}"])
+        region.up()
+        for name in "first", "second":
+            with region.connect() as connection:
+                connection.execute(f"CREATE TABLE {name} AS SELECT 1")
+            region.command("backup", "create", name, timeout=60)
+        assert query(restore(region, "again", "--snapshot", "second"), "SELECT * FROM first, second") == (1, 1)
+        region.down()
+    finally:
+        server.shutdown()
 
 
 def test_without_the_object_store(make_region):
