@@ -16,27 +16,31 @@ extension BackupCatalog {
     func salvage(
         _ group: GroupID, of volume: VolumeID, from entry: RestorePoint.Group?
     ) throws -> (segment: ArchivedSegment, isWhole: Bool) {
-        let present = try layers(volume, group)
         if let entry, var segment = try segmentIfReadable(volume, group, manifest: entry.manifest) {
-            let count = segment.layers.count
+            let (count, present) = (segment.layers.count, try layers(volume, group, around: segment))
             segment.keepLayers(present)
             segment.reserve(present)
             return (segment, segment.layers.count == count)
         }
         var segment = ArchivedSegment(volume, group)
-        segment.reserve(present)
-        for manifest in try numbers(after: "\(volume)/\(group)/manifest-") as [UInt64] {
+        segment.reserve(try layers(volume, group, around: segment))
+        for manifest in try Self.numbers(in: store.list("\(volume)/\(group)/manifest-")) as [UInt64] {
             segment.reserve(Set(try segmentIfReadable(volume, group, manifest: manifest)?.layers.map(\.number) ?? []))
         }
         return (segment, false)
     }
 
-    /// The numbers of the group's layers that are in the store.
-    func layers(_ volume: VolumeID, _ group: GroupID) throws -> Set<UInt32> {
-        Set(try numbers(after: "\(volume)/\(group)/layer-") as [UInt32])
+    /// The numbers of layers that are in the store: at least the segment's own, and all later ones.
+    ///
+    /// Weeks of history can be a million layers. Their names are listed in runs of 4,096 that share a prefix, and runs
+    /// that only older restore points use are skipped.
+    func layers(_ volume: VolumeID, _ group: GroupID, around segment: ArchivedSegment) throws -> Set<UInt32> {
+        var runs = Set(segment.layers.map { String(Self.name(volume, group, layer: $0.number).dropLast(3)) }).sorted()
+        let later = try store.list("\(volume)/\(group)/layer-", after: runs.popLast() ?? "")
+        return Set(Self.numbers(in: try later + runs.flatMap(store.list)))
     }
 
-    private func numbers<Number: FixedWidthInteger>(after prefix: String) throws -> [Number] {
-        try store.list(prefix).compactMap { Number($0.dropFirst(prefix.count), radix: 16) }
+    private static func numbers<Number: FixedWidthInteger>(in names: [String]) -> [Number] {
+        names.compactMap { $0.split(separator: "-").last.flatMap { Number($0, radix: 16) } }
     }
 }

@@ -94,8 +94,10 @@ package struct BackupCatalog: Sendable {
     }
 
     /// Ascending.
-    package func points(of volume: VolumeID) throws -> [RestorePoint] {
-        try lsns(of: volume).compactMap { try point($0, of: volume) }
+    /// - Parameter known: an earlier result. Only the last of these is read again, since no other is ever rewritten
+    package func points(of volume: VolumeID, known: [RestorePoint] = []) throws -> [RestorePoint] {
+        let known = Dictionary(known.dropLast().map { ($0.lsn, $0) }) { $1 }
+        return try lsns(of: volume).compactMap { try known[$0] ?? point($0, of: volume) }
     }
 
     package func point(_ lsn: UInt64, of volume: VolumeID) throws -> RestorePoint? {
@@ -152,7 +154,9 @@ package struct BackupCatalog: Sendable {
         try removePoints(but: points, of: volume)
         var needed = NeededObjects(of: volume, in: self)
         try needed.add(points, of: wanted)
-        return try removeObjects(but: needed)
+        let present = try objects(of: volume)
+        try remove(present.filter { !needed.names.contains($0) }, isLast: needed.names.isEmpty, of: volume)
+        return needed.lost(among: present)
     }
 
     func removePoints(but points: [RestorePoint], of volume: VolumeID) throws {
@@ -162,13 +166,16 @@ package struct BackupCatalog: Sendable {
         }
     }
 
-    /// - Returns: as `removeAll`
-    func removeObjects(but needed: NeededObjects) throws -> [String] {
-        let present = try store.list("\(needed.volume)/g")
+    /// The names of the volume's manifests and layers, ascending.
+    func objects(of volume: VolumeID) throws -> [String] { try store.list("\(volume)/g") }
+
+    /// - Parameters:
+    ///   - names: of manifests and layers, ascending
+    ///   - isLast: whether nothing else is left of the volume
+    func remove(_ names: [String], isLast: Bool, of volume: VolumeID) throws {
         // Manifests before layers.
-        for name in present.reversed() where !needed.names.contains(name) { try store.remove(name) }
+        for name in names.reversed() { try store.remove(name) }
         // The note goes last: `volumes` lists the notes, so the remains of an interrupted removal can still be found.
-        if needed.names.isEmpty { try store.remove(Self.name(needed.volume)) }
-        return needed.names.subtracting(present).union(needed.unreadable).sorted()
+        if isLast { try store.remove(Self.name(volume)) }
     }
 }

@@ -11,7 +11,7 @@ struct NeededObjects {
     private let catalog: BackupCatalog
     private(set) var names: Set<String> = []
     /// The manifests that are missing or damaged.
-    private(set) var unreadable: Set<String> = []
+    private var unreadable: Set<String> = []
 
     init(of volume: VolumeID, in catalog: BackupCatalog) {
         self.volume = volume
@@ -29,7 +29,7 @@ struct NeededObjects {
         let lost = wanted.subtracting(points.map(\.lsn))
         guard !lost.isEmpty else { return }
         names.formUnion(lost.map { BackupCatalog.name(volume, point: $0) })
-        names.formUnion(try catalog.store.list("\(volume)/g"))
+        names.formUnion(try catalog.objects(of: volume))
     }
 
     /// Reads the manifests that have not been added yet. An idle group shares one across many restore points.
@@ -46,5 +46,22 @@ struct NeededObjects {
                 names.formUnion(try catalog.store.list("\(volume)/\(group)/layer-"))
             }
         }
+    }
+
+    /// The needed objects that are missing and the damaged manifests, ascending.
+    func lost(among present: [String]) -> [String] { names.subtracting(present).union(unreadable).sorted() }
+
+    /// Divides objects that are to be removed, keeping their order.
+    ///
+    /// A group's layers are numbered upwards, and so are its manifests. No backup writes a name below one that a
+    /// restore point needs, so those are *settled*: they can be removed while a backup runs.
+    func divide(_ surplus: [String]) -> (settled: [String], recent: [String]) {
+        func series(_ name: String) -> Substring { name[..<(name.lastIndex(of: "-") ?? name.endIndex)] }
+        let newest = Dictionary(names.map { (series($0), $0) }) { max($0, $1) }
+        var (settled, recent) = ([String](), [String]())
+        for name in surplus {
+            if name < newest[series(name)] ?? "" { settled.append(name) } else { recent.append(name) }
+        }
+        return (settled, recent)
     }
 }

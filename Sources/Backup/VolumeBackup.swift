@@ -109,7 +109,7 @@ package final class VolumeBackup: Sendable {
     package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
         -> (points: [RestorePoint], lost: [String])
     {
-        let (chosen, kept, loads) = try state.withLock { state in
+        let (chosen, kept, before) = try state.withLock { state in
             let all = try points(&state)
             let chosen = try choose(all)
             let kept = all.filter { chosen.contains($0.lsn) }
@@ -117,20 +117,34 @@ package final class VolumeBackup: Sendable {
             // backup.
             state.points = kept
             try catalog.removePoints(but: kept, of: volume)
-            return (chosen, kept, state.loads)
+            return (chosen, kept, (owner: state.owner, loads: state.loads))
         }
-        // With weeks of history this takes minutes, and backups must go on. They rewrite no manifest that is older than
-        // the newest restore point.
+        // With weeks of history, reading, listing and removing take minutes to hours, and backups must go on. They
+        // rewrite no manifest that is older than the newest restore point.
         var needed = NeededObjects(of: volume, in: catalog)
         try needed.add(kept.flatMap(\.groups).filter { $0.manifest < kept.last?.lsn ?? 0 })
-        return try state.withLock { state in
+        var expected = needed
+        try expected.add(kept, of: chosen)
+        let present = try catalog.objects(of: volume)
+        let (left, settled) = try state.withLock { state in
             let points = try points(&state)
-            if state.loads != loads { needed = NeededObjects(of: volume, in: catalog) }
+            // An owner claims a volume before it uploads, so none of a new owner's objects can be listed unnoticed.
+            guard state.owner == before.owner else { throw modifiedExternally }
+            if state.loads != before.loads { needed = NeededObjects(of: volume, in: catalog) }
             try needed.add(points, of: chosen)
+            let restorable = needed
             try needed.add(state.unfinished.groups.values)
             for (group, segment) in state.unfinished.segments { needed.add(segment, of: group) }
-            return (points, try catalog.removeObjects(but: needed))
+            let (settled, recent) = restorable.divide(present.filter { !needed.names.contains($0) })
+            try catalog.remove(recent, isLast: needed.names.isEmpty, of: volume)
+            return (points, settled)
         }
+        try catalog.remove(settled, isLast: false, of: volume)
+        return (left, expected.lost(among: present))
+    }
+
+    private var modifiedExternally: ObjectStoreError {
+        ObjectStoreError("the backups of \(volume) were modified externally", remedy: "this will be retried")
     }
 
     /// All restore points, ascending. Reloads them if the store no longer matches the cache.
@@ -183,9 +197,7 @@ package final class VolumeBackup: Sendable {
             point.date(time, from: found.microseconds)
         }
         // If another region claimed the volume or the store was emptied meanwhile, this point's objects may be gone.
-        guard try catalog.owner(of: volume) == state.owner else {
-            throw ObjectStoreError("the backups of \(volume) were modified externally", remedy: "the backup will retry")
-        }
+        guard try catalog.owner(of: volume) == state.owner else { throw modifiedExternally }
         try catalog.save(point, of: volume)
         return point
     }
@@ -206,7 +218,9 @@ package final class VolumeBackup: Sendable {
                 groups.append(before)
                 continue
             }
-            try unfinished.segments[group]?.keepLayers(catalog.layers(volume, group))
+            if let begun = unfinished.segments[group] {
+                try unfinished.segments[group]?.keepLayers(catalog.layers(volume, group, around: begun))
+            }
             // Only segments without a manifest stay in memory: a volume may have thousands of groups.
             var segment =
                 try unfinished.segments.removeValue(forKey: group)

@@ -41,7 +41,7 @@ package struct DirectoryStore: ObjectStore {
 
     package func get(_ name: String, file target: String) throws { try link(path(name), as: target) }
 
-    package func list(_ prefix: String) throws -> [String] {
+    package func list(_ prefix: String, after start: String) throws -> [String] {
         // The last part of the prefix may be the beginning of a name.
         let folder = prefix.lastIndex(of: "/").map { String(prefix[...$0]) } ?? ""
         var found: [String] = []
@@ -51,7 +51,9 @@ package struct DirectoryStore: ObjectStore {
                 let full = folder + name
                 if name.hasPrefix(Self.unfinished) { removeIfLeft(path(full)) }
                 // Skip unrelated entries such as `lost+found`, which may be unreadable.
-                guard !name.hasPrefix("."), full.hasPrefix(prefix) else { continue }
+                guard !name.hasPrefix("."), full.hasPrefix(prefix), full + "/" > start || start.hasPrefix(full) else {
+                    continue
+                }
                 var info = stat()
                 guard stat(path(full), &info) == 0 else {
                     if errno == ENOENT { continue }
@@ -60,7 +62,7 @@ package struct DirectoryStore: ObjectStore {
                 if info.st_mode & S_IFMT == S_IFDIR { pending.append(full + "/") } else { found.append(full) }
             }
         }
-        return found.sorted()
+        return found.filter { $0 > start }.sorted()
     }
 
     private func removeIfLeft(_ path: String) {

@@ -18,10 +18,15 @@ package protocol ObjectStore: Sendable {
     /// Fetches an object into a new file, which must never be modified.
     /// - Throws: on any failure, including a missing object
     func get(_ name: String, file path: String) throws
-    /// Returns the names with this prefix, in ascending order.
-    func list(_ prefix: String) throws -> [String]
+    /// Returns the names with this prefix that sort after `start`, in ascending order.
+    func list(_ prefix: String, after start: String) throws -> [String]
     /// Removing a missing object is not an error.
     func remove(_ name: String) throws
+}
+
+extension ObjectStore {
+    /// Returns all names with this prefix, in ascending order.
+    package func list(_ prefix: String) throws -> [String] { try list(prefix, after: "") }
 }
 
 /// The store at an address: `s3://BUCKET[/PREFIX][?region=NAME][&endpoint=URL]`, or the absolute path of a directory.

@@ -83,12 +83,13 @@ struct S3Store: ObjectStore {
         }
     }
 
-    func list(_ prefix: String) throws -> [String] {
+    func list(_ prefix: String, after start: String) throws -> [String] {
         var found: [String] = []
         var next: String?
         repeat {
             var query = [("list-type", "2"), ("prefix", bucket.prefix + prefix)]
             if let next { query.append(("continuation-token", next)) }
+            if next == nil, !start.isEmpty { query.append(("start-after", bucket.prefix + start)) }
             let page = String(buffer: try request(.GET, nil, query: query).body)
             found += Self.values(of: "Key", in: page).map { String($0.dropFirst(bucket.prefix.count)) }
             let isTruncated = Self.values(of: "IsTruncated", in: page).first?.lowercased()
@@ -102,7 +103,7 @@ struct S3Store: ObjectStore {
                     remedy: "check the address, or use another server")
             }
         } while next != nil
-        return found.sorted()
+        return found.filter { $0 > start }.sorted()
     }
 
     func remove(_ name: String) throws {

@@ -19,6 +19,8 @@ import Testing
             #expect(try store.list("") == ["a/b/1", "a/b/2", "a/bc", "b"])
             #expect(try store.list("a/b") == ["a/b/1", "a/b/2", "a/bc"])
             #expect(try store.list("a/b/") == ["a/b/1", "a/b/2"])
+            #expect(try store.list("", after: "a/b/1") == ["a/b/2", "a/bc", "b"])
+            #expect(try store.list("a/", after: "a/b") == ["a/b/1", "a/b/2", "a/bc"])
             #expect(try store.get("a/b/2") == Data("a/b/2".utf8))
         }
     }

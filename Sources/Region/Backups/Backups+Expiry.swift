@@ -14,6 +14,8 @@ internal import VolumeModel
 extension Backups {
     /// The pause after backups were removed for lack of space, so that they do not refill the disk over and over.
     private static let pauseWithoutRoom: Duration = .seconds(3600)
+    /// How long a cluster's cleanup waits for its backup to end. The other clusters' cleanups wait too.
+    private static let backupPatience: Duration = .seconds(60)
 
     /// Pins a restore point that the caller is about to refer to. Returns false if it is gone or being removed.
     func pin(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
@@ -67,6 +69,11 @@ extension Backups {
     }
 
     private func tidy(_ cluster: ClusterRecord, onlyNewest: Bool) throws {
+        // A busy cluster has only short pauses between its backups. A first or failing backup may take hours.
+        waitUntil(timeout: onlyNewest ? .zero : Self.backupPatience) {
+            let known = state.withLock { $0.volumes[cluster.volume] } ?? Volume()
+            return known.running == 0 || known.began == nil || known.trouble != nil
+        }
         let known = state.withLock { state in
             var known = state.volumes[cluster.volume] ?? Volume()
             if known.running == 0, onlyNewest {
@@ -88,9 +95,14 @@ extension Backups {
             try claim(cluster.volume, note)
         }
         let days = isKept ? cluster.backupDaysKept : nil
-        let left = try expire(cluster.volume, backup(of: cluster.volume, note), days: days, onlyNewest: onlyNewest)
+        let left = try expire(cluster.volume, backup(of: cluster.volume, note), days: days, onlyNewest: onlyNewest) {
+            if !onlyNewest { try claim(cluster.volume, note) }
+        }
         state.withLock { state in
-            state.volumes[cluster.volume]?.points = left
+            guard let now = state.volumes[cluster.volume] else { return }
+            // A backup may have ended meanwhile.
+            let later = now.began == known.began ? [] : now.points.filter { $0.lsn >= left.last?.lsn ?? 0 }
+            state.volumes[cluster.volume]?.points = left.filter { $0.lsn < later.first?.lsn ?? .max } + later
             state.volumes[cluster.volume]?.untidyBytes = 0
         }
     }
@@ -100,6 +112,7 @@ extension Backups {
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
         let days = former.keptUntil > ExpiryClock.now ? former.backupDays : nil
         let left = try expire(former.id, nil, days: days, onlyNewest: onlyNewest)
+        state.withLock { $0.volumes[former.id]?.points = left }
         guard left.isEmpty, damage(of: former.id) == nil else { return }
         try setup.metadata.forget(former)
         state.withLock { $0.volumes[former.id] = nil }
@@ -112,14 +125,16 @@ extension Backups {
     /// - Parameters:
     ///   - backup: the volume's backup task; nil if it is no longer backed up
     ///   - days: the length of the restore window; if nil, only referenced restore points are kept
+    ///   - confirm: called after any wait for a backup; throws if the volume's backups are no longer this region's
     /// - Returns: the restore points that are left
-    private func expire(_ volume: VolumeID, _ backup: VolumeBackup?, days: Int?, onlyNewest: Bool) throws
-        -> [RestorePoint]
-    {
+    private func expire(
+        _ volume: VolumeID, _ backup: VolumeBackup?, days: Int?, onlyNewest: Bool, confirm: () throws -> Void = {}
+    ) throws -> [RestorePoint] {
         let moment = days.map { onlyNewest ? .max : Self.moment(daysAgo: $0) }
         func choose(_ points: [RestorePoint]) throws -> Set<UInt64> {
             // A disk that was unmounted since the cleanup began lists as empty.
             if points.isEmpty { try recogniseStore() }
+            try confirm()
             let needed = moment.map { Array(RestorePoint.needed(points, since: $0)) } ?? []
             // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
             let origins = try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin)
@@ -133,7 +148,7 @@ extension Backups {
                 known.pins.removeAll { $0.until < .now }
                 let all = Set(points.map(\.lsn))
                 // A restore point that a running backup has just created is not pinned yet.
-                let kept = known.running > 0 ? all : all.intersection(needed + named + known.pins.map(\.lsn))
+                let kept = known.pinning > 0 ? all : all.intersection(needed + named + known.pins.map(\.lsn))
                 known.doomed = all.subtracting(kept)
                 state.volumes[volume] = known
                 // A lost restore point keeps all objects, which must not defeat a cleanup for lack of space.

@@ -17,7 +17,7 @@ extension Backups {
         let snapshots = try isFresh ? readSnapshots() : knownSnapshots()
         var clusters = try setup.metadata.clusters().map { cluster in
             let known = state.withLock { $0.volumes[cluster.volume] } ?? Volume()
-            let points = try isFresh ? catalog.points(of: cluster.volume) : known.points
+            let points = try isFresh ? points(of: cluster.volume) : known.points
             var report = BackupReport.Cluster(
                 cluster: cluster.id, volume: "\(cluster.volume)", engine: cluster.engine.rawValue, isLive: true, points,
                 days: cluster.backupDays,
@@ -48,7 +48,7 @@ extension Backups {
     private func others(than live: Set<String>) throws -> [BackupReport.Cluster] {
         let former = try setup.metadata.formerVolumes().filter { $0.keptUntil > Self.now }
         return try catalog.volumes().filter { !live.contains("\($0)") }.compactMap { volume in
-            let points = try catalog.points(of: volume)
+            let points = try points(of: volume)
             guard let note = try catalog.note(of: volume), !points.isEmpty else { return nil }
             return BackupReport.Cluster(
                 cluster: note.cluster, volume: "\(volume)", engine: note.engine, isLive: false, points,

@@ -38,7 +38,7 @@ extension Backups {
         {
             return try origin(of: RestoreRequest(source: "\(then.volume)", time: request.time), end)
         }
-        var points = try catalog.points(of: volume)
+        var points = try points(of: volume)
         let newest = points.last?.time ?? 0
         // If the clock was set back, some times occur twice: use the last occurrence.
         if let live, newest < time ?? .max || newest > Self.now {
@@ -75,7 +75,7 @@ extension Backups {
     private func lostVolume(_ source: String, at time: UInt64?) throws -> VolumeID? {
         if let volume = VolumeID(text: source) { return volume }
         let named = try catalog.volumes().filter { try catalog.note(of: $0)?.cluster == source }
-            .map { (volume: $0, points: try catalog.points(of: $0)) }
+            .map { (volume: $0, points: try points(of: $0)) }
             .sorted { $0.points.last?.time ?? 0 < $1.points.last?.time ?? 0 }
         let holding = time.flatMap { time in named.last { $0.points.contains { $0.holds(time: time) } } }
         return (holding ?? named.last)?.volume

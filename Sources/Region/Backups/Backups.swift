@@ -38,6 +38,8 @@ final class Backups: Sendable {
         var claimed: (note: ClusterNote, sealed: ClusterNote)?
         /// The number of running or queued backups.
         var running = 0
+        /// How many of them will pin their restore point.
+        var pinning = 0
         var sentBytes: UInt64 = 0
         /// Why the latest backup failed.
         var trouble: String?
@@ -117,6 +119,11 @@ final class Backups: Sendable {
     /// Why a volume's latest backup failed; nil if it did not.
     func trouble(of volume: VolumeID) -> String? { state.withLock { $0.volumes[volume]?.trouble } }
 
+    /// A volume's restore points as they are in the object store now, ascending.
+    func points(of volume: VolumeID) throws -> [RestorePoint] {
+        try catalog.points(of: volume, known: state.withLock { $0.volumes[volume]?.points ?? [] })
+    }
+
     /// Which objects of a volume's backups are lost; nil if none is known to be.
     func damage(of volume: VolumeID) -> String? {
         let lost = state.withLock { $0.volumes[volume]?.lost ?? [] }
@@ -155,7 +162,11 @@ final class Backups: Sendable {
     ///
     /// - Parameter lsn: the volume's known durable LSN
     func backUp(_ cluster: ClusterRecord, atLeast lsn: LSN) throws -> RestorePoint {
-        state.withLock { $0.volumes[cluster.volume, default: Volume()].running += 1 }
+        state.withLock { state in
+            state.volumes[cluster.volume, default: Volume()].running += 1
+            state.volumes[cluster.volume]?.pinning += 1
+        }
+        defer { state.withLock { $0.volumes[cluster.volume]?.pinning -= 1 } }
         return try makePoint(of: cluster, atLeast: lsn, isPinned: true)
     }
 

@@ -18,27 +18,38 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     var onNextFile: (() throws -> Void)?
     /// Runs once, before the next manifest is read.
     var onNextManifest: (() throws -> Void)?
+    /// Runs once, before the next manifest is removed.
+    var onNextRemoval: (() throws -> Void)?
     /// The operations left before the store becomes unreachable.
     var removalsLeft = Int.max
     var filesLeft = Int.max
     /// How many files it was given.
     private(set) var files = 0
+    /// How many names it has listed, and how many small objects it has returned.
+    var (listed, read) = (0, 0)
 
     init(_ path: String) { inner = DirectoryStore(path) }
 
     var address: String { inner.address }
     func put(_ name: String, _ content: Data) throws { try inner.put(name, content) }
     func get(_ name: String, file path: String) throws { try inner.get(name, file: path) }
-    func list(_ prefix: String) throws -> [String] { try inner.list(prefix) }
+
+    func list(_ prefix: String, after start: String) throws -> [String] {
+        let names = try inner.list(prefix, after: start)
+        listed += names.count
+        return names
+    }
 
     func get(_ name: String) throws -> Data? {
         if name.contains("manifest-") { try onNextManifest.take()?() }
+        read += 1
         return try inner.get(name)
     }
 
     func remove(_ name: String) throws {
         guard removalsLeft > 0 else { throw ObjectStoreError("the store is out of reach", remedy: "none") }
         removalsLeft -= 1
+        if name.contains("manifest-") { try onNextRemoval.take()?() }
         try inner.remove(name)
     }
 
@@ -193,6 +204,73 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             let left = try fixture.backup.expire { Set($0.dropFirst().map(\.lsn)) }
             #expect(left.lost == [])
             #expect(try left.points.map { try fixture.restore($0)["a"] } == ["2", "3", "4"])
+        }
+    }
+
+    /// Takes a restore point of each text.
+    private static func take(_ texts: [String], _ fixture: Fixture, _ ring: inout EngineRing) throws -> [RestorePoint] {
+        ring.create("a", as: 1, "0")
+        return try texts.map { text in
+            ring.write(text, to: 1)
+            try settle(fixture, ring)
+            return try fixture.take()
+        }
+    }
+
+    @Test func `a backup can run while expiry removes old objects`() throws {
+        try run { fixture, ring in
+            _ = try Self.take(["1", "2", "3"], fixture, &ring)
+            ring.write("4", to: 1)
+            try Self.settle(fixture, ring)
+            var later: RestorePoint?
+            fixture.store.onNextRemoval = { later = try fixture.take() }
+            #expect(try fixture.backup.expire { Set($0.suffix(1).map(\.lsn)) }.lost == [])
+            #expect(try fixture.restore(#require(later)) == ["a": "4"])
+            #expect(try fixture.store.list("\(Self.volume)/g0/manifest-").count == 2)
+        }
+    }
+
+    @Test func `expiry spares the uploads of a region that has claimed the volume meanwhile`() throws {
+        try run { fixture, ring in
+            _ = try Self.take(["1", "2"], fixture, &ring)
+            let upload = "\(Self.volume)/g0/layer-00000100"
+            fixture.store.onNextManifest = {
+                var note = fixture.note
+                note.region = "successor"
+                try fixture.catalog.save(note, of: Self.volume)
+                try fixture.store.put(upload, Data())
+            }
+            #expect(throws: ObjectStoreError.self) { try fixture.backup.expire { Set($0.map(\.lsn)) } }
+            #expect(try fixture.store.get(upload) != nil)
+        }
+    }
+
+    @Test func `a backup does not list the layers that only old restore points use`() throws {
+        try run { fixture, ring in
+            _ = try Self.take(["1"], fixture, &ring)
+            // The newest backup has layers below and above these.
+            let old = (0x1000..<0x1200).map { "\(Self.volume)/g0/layer-0000\(String($0, radix: 16))" }
+            for name in old + ["\(Self.volume)/g0/layer-00002000"] {
+                try Data().write(to: URL(fileURLWithPath: "\(fixture.store.address)/\(name)"))
+            }
+            for text in ["2", "3"] {
+                ring.write(text, to: 1)
+                try Self.settle(fixture, ring)
+                fixture.store.listed = 0
+                #expect(try fixture.restore(fixture.take()) == ["a": text])
+            }
+            #expect(fixture.store.listed < old.count)
+            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) }.lost == [])
+        }
+    }
+
+    @Test func `of the known restore points, only the last is read again`() throws {
+        try run { fixture, ring in
+            let known = try Self.take(["1", "2", "3"], fixture, &ring)
+            let redated = try fixture.take()
+            fixture.store.read = 0
+            #expect(try fixture.catalog.points(of: Self.volume, known: known) == known.dropLast() + [redated])
+            #expect(fixture.store.read == 1)
         }
     }
 
