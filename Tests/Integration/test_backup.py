@@ -426,6 +426,18 @@ def test_older_metadata(make_region, tmp_path):
     assert "kept" in backed_up()
 
 
+@pytest.mark.long
+def test_deleting_a_failed_snapshot_spares_another_regions(make_region, tmp_path):
+    first, second = regions = [make_region(arguments=["--no-api"]) for _ in range(2)]
+    for region in regions:
+        region.up("--backups", tmp_path / "shared")
+    second.command("backup", "create", "other")
+    first.command("backup", "create", "nightly")
+    assert second.perform("ensureSnapshot", snapshot="nightly", cluster="demo")
+    assert second.perform("removeSnapshot", snapshot="nightly")
+    assert (tmp_path / "shared/snapshots/nightly.json").exists()
+
+
 def connect(url):
     parts = urllib.parse.urlsplit(url)
     return pymysql.connect(

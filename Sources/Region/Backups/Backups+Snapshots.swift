@@ -125,7 +125,9 @@ extension Backups {
 
     func removeSnapshot(_ name: String) throws {
         try listing.withLock { _ in
-            try catalog.removeSnapshot(name)
+            // A request fails if another region has taken its name. That region's snapshot is not meant.
+            let own = state.withLock { $0.requests[name] }.map { "\($0.cluster.volume)" }
+            if try own == nil || catalog.snapshot(name)?.volume == own { try catalog.removeSnapshot(name) }
             state.withLock { state in
                 state.snapshots?[name] = nil
                 state.requests[name] = nil
