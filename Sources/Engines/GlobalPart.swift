@@ -40,12 +40,14 @@ package struct GlobalSource: Codable, Hashable, Sendable {
     package var password: String
     /// As in `ReplicationSettings`.
     package var minimums: [String: Int]
+    /// The `GlobalPart.lossTerm` in which the cluster became primary. Nil if reported by an older version.
+    package var lossTerm: Int?
     /// Filled in by the requesting region, which knows how to reach the source region.
     package var volume: RemoteVolume?
 
     package init(
         host: String, port: Int, authority: String, account: ReplicationAccount, superuser: String, password: String,
-        minimums: [String: Int]
+        minimums: [String: Int], lossTerm: Int
     ) {
         self.host = host
         self.port = port
@@ -54,6 +56,7 @@ package struct GlobalSource: Codable, Hashable, Sendable {
         self.superuser = superuser
         self.password = password
         self.minimums = minimums
+        self.lossTerm = lossTerm
     }
 }
 

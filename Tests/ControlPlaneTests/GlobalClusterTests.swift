@@ -130,6 +130,39 @@ import Testing
         #expect(state.clusters["c"]?.globalCluster.flatMap { state.globalClusters[$0] }?.name == "new")
     }
 
+    @Test(.mustEnd) func `a change of password does not outlast a cluster's time as the primary`() async throws {
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        _ = try await fixture.perform(
+            "CreateGlobalCluster", ["GlobalClusterIdentifier": "world", "SourceDBClusterIdentifier": "c"])
+        let id = try #require(fixture.keeper.state.globalClusters.keys.first)
+        func change() async throws {
+            _ = try await fixture.perform(
+                "ModifyDBCluster",
+                ["DBClusterIdentifier": "c", "MasterUserPassword": "another-one", "ApplyImmediately": true])
+        }
+        try await fixture.keeper.update { state in
+            try state.globalClusters[id]?.perform(.join(region: Self.there, cluster: "far"))
+            state.globalClusters[id]?.members[1].isConnected = true
+            try state.globalClusters[id]?.perform(.switchOver(to: Self.there))
+        }
+        await #expect { try await change() } throws: { ($0 as? AWSError)?.code == "InvalidDBClusterStateFault" }
+        try await fixture.keeper.update { $0.globalClusters[id]?.transition = nil }
+        try await change()
+        await #expect {
+            try await fixture.perform(
+                "SwitchoverGlobalCluster",
+                [
+                    "GlobalClusterIdentifier": "world",
+                    "TargetDbClusterIdentifier": "arn:aws:rds:eu-west-1:123456789012:cluster:far",
+                ])
+        } throws: { ($0 as? AWSError)?.message.contains("master password") == true }
+        try await fixture.keeper.update { $0.globalClusters[id]?.takeOver(in: Self.there) }
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        #expect(fixture.keeper.state.clusters["c"]?.password == nil)
+    }
+
     @Test func `a switchover changes the primary only after the old primary hands over`() async throws {
         var global = try await global(Self.there)
         try global.perform(.switchOver(to: Self.there))

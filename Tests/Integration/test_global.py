@@ -70,6 +70,7 @@ def test_tag_changes_in_any_region_apply_to_all(regions):
 def test_a_switchover_loses_nothing(regions, committer):
     with regions.connect(HOME) as connection:
         known = Committer.numbers(connection)
+        connection.execute("SELECT pg_create_physical_replication_slot('abandoned', true)")
     regions.switch_over(AWAY)
     committer.wait(50)
     committer.stop()
@@ -77,6 +78,8 @@ def test_a_switchover_loses_nothing(regions, committer):
         assert set(known) <= set(Committer.numbers(connection))
         assert set(committer.acknowledged) <= set(Committer.numbers(connection))
     regions.wait_same()
+    with regions.connect(HOME) as connection:
+        assert connection.execute("SELECT slot_name FROM pg_replication_slots").fetchall() == []
 
 
 def test_a_lost_region_is_replaced_and_comes_back_as_a_secondary(regions, committer):
@@ -163,6 +166,48 @@ def test_a_reader_of_a_secondary_cluster_moves_its_read_point(regions):
     until("the read point advances", lambda: read_point() > first, 60, context=regions.context)
     committer.stop()
     regions.wait_same()
+
+
+@pytest.mark.long
+def test_a_secondary_restarts_with_its_readers_while_the_primary_is_down(regions):
+    home, away = regions.by_name[HOME], regions.by_name[AWAY]
+    home.down()
+    try:
+        away.down()
+        away.up()
+        # The role is reported once the control plane has asked the other regions, which is before it takes this call.
+        until("the API answers", lambda: regions.describe(AWAY), 30)
+        [reader] = regions.status(AWAY)["readers"]
+        rds = regions.rds[AWAY]
+        rds.reboot_db_instance(DBInstanceIdentifier=reader["id"])
+        rds.get_waiter("db_instance_available").wait(
+            DBInstanceIdentifier=reader["id"], WaiterConfig={"Delay": 0.2, "MaxAttempts": 200})
+        with regions.connect(AWAY) as connection:
+            until("the reader streams from its writer", lambda: connection.execute(
+                "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming'").fetchall(), 30, context=regions.context)
+    finally:
+        home.up()
+    regions.wait_primary(HOME)
+
+
+@pytest.mark.long
+def test_a_failover_that_is_undone_at_once_leaves_a_copy(regions):
+    """The deposed region is asked to take over again just as it discards its volume."""
+    numbers, volume = regions.numbers(HOME), regions.status(HOME)["volume"]
+    regions.fail_over(AWAY)
+    until("the old primary discards its volume", lambda: regions.status(HOME)["volume"] != volume, 30, 0.01)
+
+    def fails_over(name):
+        with contextlib.suppress(regions.rds[name].exceptions.InvalidDBClusterStateFault):
+            regions.fail_over(name)
+            return True
+    if fails_over(HOME):
+        until("the other region hears of it", lambda: not regions.is_writer(AWAY), 30)
+        until("the other region is a secondary", lambda: "lagMs" in (regions.status(AWAY)["writer"] or {}), 30)
+        until("the other region can take over again", lambda: fails_over(AWAY), 60, context=regions.context)
+    regions.wait_primary(AWAY)
+    assert regions.numbers(AWAY) == numbers
+    regions.switch_over(HOME)
 
 
 @pytest.mark.long

@@ -67,19 +67,28 @@ package actor GlobalReconciler {
     }
 
     private func pass(_ members: [ClusterRecord]) async {
-        let observed: [ObservedCluster]
-        do { observed = try await plane.observe() } catch { return }
+        let observed = try? await plane.observe()
         for cluster in members {
+            guard let observed else {
+                await forgetProgress(of: cluster)
+                continue
+            }
             do {
                 try await step(cluster, observed.first { $0.id == cluster.planeID })
                 troubles[cluster.id] = nil
             } catch {
+                await forgetProgress(of: cluster)
                 guard troubles.updateValue("\(error)", forKey: cluster.id) != "\(error)" else { continue }
                 logger.warning(
                     "cannot reconcile a member of a global cluster",
                     metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
             }
         }
+    }
+
+    /// Otherwise the other regions would go on hearing that the cluster replicates.
+    private func forgetProgress(of cluster: ClusterRecord) async {
+        if let global = cluster.globalCluster { await link.note(nil, of: global) }
     }
 
     private func step(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
@@ -94,10 +103,12 @@ package actor GlobalReconciler {
         let isNews = try await tell(part, to: cluster)
         let writer = found?.writer
         // A replay position in data that is being discarded is meaningless.
-        let counts = !part.isPrimary && !isNews && found?.isFilled == true
+        let followed = told[cluster.resourceID].flatMap { $0.source == nil ? nil : $0 }
+        let counts = followed != nil && !isNews && found?.isFilled == true
         // A secondary that has lost its replication stream reports an ever-growing lag.
         let lag = writer?.lagMilliseconds.flatMap { $0 < Self.catchUpSecondsMax * 1000 ? $0 : nil }
-        let progress = RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag)
+        let progress = RegionMessage.Progress(
+            position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed?.lossTerm)
         await link.note(counts ? progress : nil, of: global.id)
         guard global.primary == account.region else { return }
         if global.isHandingOver {
@@ -105,8 +116,8 @@ package actor GlobalReconciler {
         } else if global.transition != nil, let writer, writer.isAvailable, writer.replayed == nil {
             try await change(global) { $0.transition = nil }
         } else {
-            let connected = await link.connected(to: global)
-            for member in global.members where member.isConnected && !connected.contains(member.region) {
+            for member in global.members where member.isConnected {
+                guard await link.progress(of: global, in: member.region)?.lagMilliseconds == nil else { continue }
                 try await change(global) { global in
                     for index in global.members.indices where global.members[index].region == member.region {
                         global.members[index].isConnected = false
@@ -187,7 +198,7 @@ package actor GlobalReconciler {
     /// - Parameter end: the end of the primary cluster's log, once it has stopped accepting writes
     private func handOver(_ global: GlobalClusterRecord, after end: UInt64?) async throws {
         guard let transition = global.transition else { return }
-        if let end, let position = await link.position(of: global, in: transition.to), position >= end {
+        if let end, let position = await link.progress(of: global, in: transition.to)?.position, position >= end {
             try await change(global) { $0.handOver() }
             return logger.notice(
                 "switched the primary cluster over to another region",

@@ -249,6 +249,8 @@ extension RDSService {
                 "InvalidGlobalClusterStateFault",
                 "A failover that may lose data must be requested in the target's own region, \(target.region).")
         }
+        // It could not start, and the old primary would discard its volume all the same.
+        try await checkKey(of: cluster(target.cluster, in: state))
         return try await update { state in
             guard var current = state.globalClusters[global.id], current.primary != account.region else {
                 throw fault(

@@ -192,6 +192,12 @@ extension DesiredState {
             throw GlobalRefusal(
                 shape: "GlobalClusterAlreadyExistsFault", message: "Global cluster \(name) already exists.")
         }
+        // The cluster stops accepting writes, so the change could never be completed.
+        if case .switchOver = request, let id = global.primary.flatMap(global.member)?.cluster,
+            clusters[id]?.password != nil
+        {
+            throw .state("The master password of \(id) is being changed: try again.")
+        }
         var changed = global
         try changed.perform(request)
         globalClusters[changed.id] = changed

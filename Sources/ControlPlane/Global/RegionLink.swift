@@ -18,7 +18,8 @@ package actor RegionLink {
     private static let silenceMax: Duration = .seconds(10)
 
     struct Heard: Sendable {
-        var progress: RegionMessage.Progress
+        /// By global cluster.
+        var progress: [String: RegionMessage.Progress]
         var at: ContinuousClock.Instant
     }
 
@@ -35,8 +36,8 @@ package actor RegionLink {
     private var troubles: [String: String] = [:]
     /// Where primary clusters of other regions are, by global cluster.
     private var sources: [String: (region: String, source: GlobalSource)] = [:]
-    /// The replication progress of other regions' members, by global cluster and region.
-    private var followers: [String: [String: Heard]] = [:]
+    /// The replication progress of other regions' members, by region.
+    private var followers: [String: Heard] = [:]
     /// The replication progress of this region's members, by global cluster.
     private var progress: [String: RegionMessage.Progress] = [:]
 
@@ -185,14 +186,11 @@ package actor RegionLink {
         // Most messages change nothing, and need no lock on the file.
         var updated = current
         guard admit(to: &updated), try updated == current || KnownRegions.change(path, admit) else { return nil }
-        for (global, progress) in message.progress {
-            followers[global, default: [:]][peer.region] = Heard(progress: progress, at: .now)
-        }
-        let isFollowing = message.progress.mapValues { $0.lagMilliseconds != nil }
+        followers[peer.region] = Heard(progress: message.progress, at: .now)
         let region = region
         let refusal = try await keeper.update { state -> GlobalRefusal? in
             state.learn(message.globalClusters)
-            state.note(peer.region, at: address, isFollowing, deciding: region)
+            state.note(peer.region, at: address, message.progress, deciding: region)
             guard let question = message.question, let global = state.globalClusters[question.global] else {
                 return nil
             }
@@ -243,37 +241,36 @@ package actor RegionLink {
     // MARK: - Facts
 
     /// How to reach a global cluster's primary; nil until its region has reported that.
+    ///
+    /// A source makes this region discard its copy after a failover. What the same region reported before that failover
+    /// does not count: it may have discarded its own copy since.
     func source(of global: GlobalClusterRecord) -> GlobalSource? {
-        sources[global.id].flatMap { $0.region == global.primary ? $0.source : nil }
+        guard let (region, source) = sources[global.id], region == global.primary else { return nil }
+        return source.lossTerm ?? global.lossTerm == global.lossTerm ? source : nil
     }
 
     func note(_ progress: RegionMessage.Progress?, of global: String) { self.progress[global] = progress }
 
-    /// The replay position of the member in another region, if it was reported recently.
-    func position(of global: GlobalClusterRecord, in region: String) -> UInt64? {
-        guard let heard = followers[global.id]?[region], heard.at.duration(to: .now) < Self.silenceMax else {
-            return nil
-        }
-        return heard.progress.position
-    }
-
-    /// The regions whose members recently reported that they are replicating.
-    func connected(to global: GlobalClusterRecord) -> Set<String> {
-        let heard = (followers[global.id] ?? [:]).filter { $0.value.at.duration(to: .now) < Self.silenceMax }
-        return Set(heard.filter { $0.value.progress.lagMilliseconds != nil }.keys)
+    /// What the member in another region has reported recently.
+    func progress(of global: GlobalClusterRecord, in region: String) -> RegionMessage.Progress? {
+        guard let heard = followers[region], heard.at.duration(to: .now) < Self.silenceMax,
+            let progress = heard.progress[global.id], progress.counts(for: global)
+        else { return nil }
+        return progress
     }
 }
 
 extension DesiredState {
     /// Records a peer's address and replication status in the global clusters whose primary is in `region`.
     fileprivate mutating func note(
-        _ peer: String, at address: String, _ isFollowing: [String: Bool], deciding region: String
+        _ peer: String, at address: String, _ progress: [String: RegionMessage.Progress], deciding region: String
     ) {
         for var global in globalClusters.values where global.primary == region && !global.isDeleted {
             guard let index = global.members.firstIndex(where: { $0.region == peer }) else { continue }
             let before = global
             global.members[index].address = address
-            global.members[index].isConnected = isFollowing[global.id] ?? false
+            global.members[index].isConnected =
+                progress[global.id].map { $0.counts(for: global) && $0.lagMilliseconds != nil } ?? false
             guard global != before else { continue }
             global.revision += 1
             globalClusters[global.id] = global

@@ -14,6 +14,10 @@ struct RegionMessage: Codable, Sendable {
         /// The replay position in the primary cluster's log; nil if the member is not running.
         var position: UInt64?
         var lagMilliseconds: Int?
+        /// The `lossTerm` of the history that the member follows. Nil from an older version.
+        var lossTerm: Int?
+
+        func counts(for global: GlobalClusterRecord) -> Bool { lossTerm ?? global.lossTerm == global.lossTerm }
     }
 
     /// What the receiver is asked to decide.

@@ -402,11 +402,15 @@ extension RDSService {
                 throw AWSError.invalidCombination("The port of an existing cluster cannot be changed in this region.")
             }
             record.upgrade = try upgrade(of: record, input, in: state)
-            if state.isSecondary(record, in: account.region),
-                let extra = ["MasterUserPassword", "ManageMasterUserPassword", "RotateMasterUserPassword"].first(
-                    where: input.has)
+            if let extra = ["MasterUserPassword", "ManageMasterUserPassword", "RotateMasterUserPassword"].first(
+                where: input.has), let global = state.globalCluster(listing: record, in: account.region)
             {
-                throw AWSError.invalidCombination("\(extra) can only be changed on the primary cluster.")
+                guard global.primary == account.region else {
+                    throw AWSError.invalidCombination("\(extra) can only be changed on the primary cluster.")
+                }
+                guard !global.isHandingOver else {
+                    throw invalidCluster("\(extra) cannot be changed during a switchover of \(global.name).")
+                }
             }
             try change(&record, input)
             for member in state.members(of: record.id) {

@@ -16,6 +16,14 @@ extension Reconciler {
         try await changePassword(of: cluster, members, found, .credentialsReset)
     }
 
+    /// Gives up a change of password on a cluster that has become a secondary, and no longer accepts writes.
+    func dropPassword(of cluster: ClusterRecord) async throws {
+        try await keeper.update { state in
+            if let secret = cluster.masterSecret { state.secrets[secret]?.pending = nil }
+        }
+        try await settle(cluster, .available, nil) { $0.password = nil }
+    }
+
     /// Starts a scheduled master password rotation. No request caused it, so the cluster stays available.
     func rotatePassword(of cluster: ClusterRecord) async throws {
         try await keeper.update { state in

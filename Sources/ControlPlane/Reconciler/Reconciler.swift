@@ -242,10 +242,11 @@ package actor Reconciler {
         let found = observed.first { $0.id == cluster.planeID }
         try await tellSettings(of: cluster, members, found)
         try await followActivity(of: cluster, members)
+        let isSecondary = keeper.state.isSecondary(cluster, in: account.region)
         switch cluster.status {
         case .creating where cluster.origin != nil: createAside(cluster)
         // `GlobalReconciler` creates a secondary cluster from its primary.
-        case .creating where keeper.state.isSecondary(cluster, in: account.region): break
+        case .creating where isSecondary: break
         case .creating: try await create(cluster)
         case .deleting where !members.isEmpty || waiting.contains(cluster.id) || keeper.state.isInUse(cluster): break
         case .deleting where cluster.lacksLastBackup: try await retainBackups(of: cluster)
@@ -258,9 +259,12 @@ package actor Reconciler {
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
         case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
             try await startByItself(cluster)
-        case .resettingMasterCredentials: try await resetPassword(of: cluster, members, found)
         // A secondary cluster's users come from the primary.
-        case .available where keeper.state.isSecondary(cluster, in: account.region): break
+        case .available where isSecondary, .resettingMasterCredentials where isSecondary:
+            guard cluster.password != nil || cluster.status != .available else { break }
+            logger.warning("a failover has cancelled a change of password", metadata: ["cluster": "\(cluster.id)"])
+            try await dropPassword(of: cluster)
+        case .resettingMasterCredentials: try await resetPassword(of: cluster, members, found)
         case .available where cluster.password != nil: try await changePassword(of: cluster, members, found, nil)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available, nil) { _ in }

@@ -32,6 +32,7 @@ package final class PostgresLink: EngineLink {
     private var admitted: (account: ReplicationAccount, verifier: String)?
     /// How far the engine had replayed when `checkpoint` was first called.
     private var recovered: UInt64?
+    private var hasDroppedSlots = false
 
     /// The timeout applies to each call on the socket.
     package init(
@@ -110,8 +111,13 @@ package final class PostgresLink: EngineLink {
         return row.last == "f" ? .done : .pending
     }
 
+    /// The source is in the configuration, which the server reloads on `reloadSignal`.
     package func follow(_ replication: ReplicationSettings) throws {
-        // The source is in the configuration, which the server reloads on `reloadSignal`.
+        // A former primary's slots have lost their consumers. They would retain WAL here and dead rows on the new
+        // primary. Without a source, the switchover may still be abandoned.
+        guard replication.isSecondary, replication.source != nil, !hasDroppedSlots else { return }
+        try query("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active")
+        hasDroppedSlots = true
     }
 
     package func replicaState() throws -> ReplicaState {

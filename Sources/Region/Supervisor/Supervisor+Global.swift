@@ -23,7 +23,8 @@ extension Supervisor {
             let writer = try setup.metadata.instance(cluster.writer)
         else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance to it") }
         // A cluster that is still replicating has another region's accounts.
-        if let part = try setup.globalPart(of: cluster), part.source != nil {
+        let part = try setup.globalPart(of: cluster)
+        guard part?.source == nil else {
             throw RegionError("the cluster \(id) has not been promoted yet", remedy: "try again")
         }
         let engine = try setup.instance(writer).engine
@@ -38,7 +39,7 @@ extension Supervisor {
             host: host, port: cluster.port,
             authority: try String(contentsOfFile: directory.authorityFile, encoding: .utf8),
             account: replication.account, superuser: engine.superuser, password: engine.password,
-            minimums: replication.minimums)
+            minimums: replication.minimums, lossTerm: part?.lossTerm ?? 0)
     }
 
     /// Sets a cluster's global role. A demotion is recorded before the old volume is dropped, and the failover that
@@ -62,7 +63,8 @@ extension Supervisor {
                 try setup.save(first, of: id)
                 try setup.fillAnew(cluster)
             } else if part.source == nil {
-                part.lossTerm = known.lossTerm
+                // The primary's region is unreachable. Readers here still need its replication account.
+                (part.source, part.lossTerm) = (known.source, known.lossTerm)
             }
         }
         if let password = part.source?.password,

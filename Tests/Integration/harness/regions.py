@@ -83,6 +83,10 @@ class Regions:
         self.rds[name].failover_global_cluster(
             GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name), AllowDataLoss=True)
 
+    def is_writer(self, name):
+        """Whether a region takes its own member for the primary."""
+        return any(m["IsWriter"] for m in self.describe(name)["GlobalClusterMembers"] if m["DBClusterArn"] == self.arn(name))
+
     def wait_primary(self, name):
         """Waits until all regions agree that the primary is in the given region, and the others are replicating."""
         def is_done():
