@@ -236,7 +236,10 @@ package struct MariaConfiguration: Sendable {
 
     private static let mariaBinlogSettings = [
         Setting(
-            name: "gtid_strict_mode", value: "1", reason: "fail immediately if positions diverge between servers")
+            name: "gtid_strict_mode", value: "1", reason: "fail immediately if positions diverge between servers"),
+        Setting(
+            name: "loose_slave_connections_needed_for_purge", value: "0",
+            reason: "from 11.4 on, the binlog would not expire while no replica is connected"),
     ]
 
     private static let mysqlBinlogSettings = [

@@ -188,9 +188,9 @@ package struct MariaEngine: EngineAdapter {
     }
 
     /// `$0` is the data directory, `$1` the server's flavour, `$2` the newest allowed version of the directory, the
-    /// rest the server's command line. Only MySQL 8 has a `mysql.ibd`. A MariaDB server records its version when it
-    /// creates or upgrades its files; started on files of a newer version, it may corrupt them. (MySQL itself refuses
-    /// such files.)
+    /// rest the server's command line. Only MySQL 8 has a `mysql.ibd`. MariaDB may corrupt the files of a newer
+    /// version, but notes only the version that created them, so the script notes the newest that it starts. (MySQL
+    /// itself refuses such files.)
     ///
     /// If a server exited without closing its binlog, only the binlog says whether some transactions committed, and the
     /// server does not start without it. So if the binlog has since been turned off, it stays on for one more run. The
@@ -205,7 +205,7 @@ package struct MariaEngine: EngineAdapter {
             echo "[ERROR] $0 is not a data directory of $flavour${maker:+, but of $maker} (start the engine that created the volume)" >&2
             exit 1
         }
-        for note in "$0/mariadb_upgrade_info" "$0/mysql_upgrade_info"; do
+        for note in "$0/mariadb_upgrade_info" "$0/mysql_upgrade_info" "$0/borealis_server_info"; do
             [ -e "$note" ] || continue
             IFS=. read -r major minor rest < "$note"
             case "$major$minor" in '' | *[!0-9]*) continue ;; esac
@@ -214,6 +214,9 @@ package struct MariaEngine: EngineAdapter {
                 exit 1
             }
         done
+        version=$((limit / 1000)).$((limit % 1000))
+        [ "$flavour" != MariaDB ] || [ "$limit" -ge 1000000 ] || [ "$(cat "$note" 2>/dev/null)" = "$version" ] ||
+            echo "$version" >"$note" || exit
         last=$(tail -n 1 "$0/binlog.index" 2>/dev/null) && [ -n "$last" ] || exec "$@"
         case " $* " in *" --log-bin="*) exec "$@" ;; esac
         last=${last##*/}

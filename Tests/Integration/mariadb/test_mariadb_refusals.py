@@ -29,23 +29,38 @@ def test_an_api_cluster_without_its_engine_says_why(make_region):
     assert cluster["status"] == "stopped" and "--mariadb-bin" in cluster["reason"]
 
 
+def disguised(region, version):
+    """The programs of the installed server, which reports another version."""
+    programs = region.directory.parent / f"mariadb-{version}"
+    programs.mkdir()
+    for name, text in {
+        "mariadbd": f'case "$*" in *--version*) echo "mariadbd  Ver {version}-MariaDB for Linux";; *) exec /usr/sbin/mariadbd "$@";; esac',
+        "mariadb-install-db": "exit 1",
+    }.items():
+        (programs / name).write_text(f"#!/bin/sh\n{text}\n")
+        (programs / name).chmod(0o755)
+    return programs
+
+
 @pytest.mark.long
-def test_files_of_a_newer_server_are_refused(make_maria, tmp_path):
+def test_files_that_a_newer_server_has_run_on_are_refused(make_maria):
+    region = make_maria()
+    region.up()
+    region.down()
+    region.up("--mariadb-bin", disguised(region, "11.8.1"))
+    region.down()
+    assert region.command("up", "--detach", "--timeout", "10", check=False).returncode != 0
+    region.wait_reason("MariaDB 11.8, newer than this server")
+
+
+@pytest.mark.long
+def test_files_of_a_newer_server_are_refused(make_maria):
     region = make_maria()
     region.up()
     with region.connect() as connection:
         connection.execute("CREATE DATABASE kept")
     region.down()
-    older = tmp_path / "bin"
-    older.mkdir()
-    tmp_path.chmod(0o755)
-    for name, text in {
-        "mariadbd": 'case "$*" in *--version*) echo "mariadbd  Ver 10.6.1-MariaDB for Linux";; *) exec /usr/sbin/mariadbd "$@";; esac',
-        "mariadb-install-db": "exit 1",
-    }.items():
-        (older / name).write_text(f"#!/bin/sh\n{text}\n")
-        (older / name).chmod(0o755)
-    result = region.command("up", "--detach", "--timeout", "10", "--mariadb-bin", older, check=False)
+    result = region.command("up", "--detach", "--timeout", "10", "--mariadb-bin", disguised(region, "10.6.1"), check=False)
     assert result.returncode != 0
     region.wait_reason("MariaDB 10.11, newer than this server")
     region.down()
