@@ -365,8 +365,7 @@ extension InstanceRunner {
     /// - Parameter isFenced: whether another writer has taken the volume. Taking it back requires approval from the
     ///   supervisor, which may be unreachable for a long time
     func awaitVerdict(isFenced: Bool = false) {
-        // A writer that has never served is not reported as lost, so it would get no verdict.
-        guard role.part == .writer, !isFenced || state.withLock({ $0.tending.answered != nil }) else { return }
+        guard role.part == .writer else { return }
         if isFenced {
             // A verdict on an earlier loss does not count.
             state.withLock { ($0.tending.isFenced, $0.tending.mayGoOn) = (true, false) }

@@ -171,6 +171,12 @@ extension Supervisor {
 
     private func look(at cluster: ClusterRecord, _ records: [InstanceRecord]) throws {
         guard let writer = cluster.writer else { return }
+        // A fenced writer waits for a verdict. The failover policy gives none if it is alone or has never served.
+        if let (status, ago) = heard(of: writer), status.watch.isFenced == true, ago < Self.commonSilence,
+            records.count == 1 || status.watch.lost == nil
+        {
+            Thread.detachNewThread { [self] in adoptAtOnce(writer) }
+        }
         guard cluster.state == .available else { return try look(atUnfilled: cluster, records) }
         guard try !lookAfterPause(of: cluster, records) else { return }
         if let failover = cluster.failover, !failover.isComplete {
@@ -183,12 +189,7 @@ extension Supervisor {
             }
         }
         startMissing(records, of: cluster)
-        guard records.count > 1 else {
-            if let (status, ago) = heard(of: writer), status.watch.isFenced == true, ago < Self.commonSilence {
-                Thread.detachNewThread { [self] in adoptAtOnce(writer) }
-            }
-            return
-        }
+        guard records.count > 1 else { return }
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
         let members = records.map(member)
         // Read after `members`: one of them may have been the first to wake.
