@@ -81,6 +81,18 @@ package final class LocalKeyring: KeyProvider {
         keys.withLock { $0.key(key.masterKey)?.current ?? 0 > key.version }
     }
 
+    /// Whether a secret is sealed under a version that this key ring has yet to make, which shows it to be an old copy.
+    package func predates(_ key: WrappedKey) -> Bool {
+        keys.withLock { $0.key(key.masterKey)?.current ?? .max < key.version }
+    }
+
+    /// Whether replacing the file at `path` with `content` would lose a key that is not due for deletion.
+    package static func wouldLoseKeys(replacing path: String, with content: Data) -> Bool {
+        guard var old = FileManager.default.contents(atPath: path).flatMap(decode) else { return false }
+        old.remove(old.expired(now: now), now: now)
+        return decode(content)?.hasAll(of: old) != true
+    }
+
     // MARK: - Master keys
 
     /// Performs a key operation.
@@ -159,17 +171,21 @@ package final class LocalKeyring: KeyProvider {
                 "the key ring \(path) has mode \(String(status.st_mode & 0o777, radix: 8)): others may read it",
                 remedy: "run `chmod 600 \(path)`, and rotate the key if it was exposed")
         }
-        let decoder = JSONDecoder()
-        decoder.dateDecodingStrategy = .iso8601
-        if let head = try? decoder.decode(Head.self, from: data), head.format > MasterKeys.format {
+        if let head = try? JSONDecoder().decode(Head.self, from: data), head.format > MasterKeys.format {
             throw KeyringError(
                 "the key ring \(path) has format \(head.format); this version supports up to \(MasterKeys.format)",
                 remedy: "use a newer borealis")
         }
-        guard let keys = try? decoder.decode(MasterKeys.self, from: data) else {
+        guard let keys = decode(data) else {
             throw KeyringError("the key ring \(path) is damaged", remedy: "restore it from a backup")
         }
         return keys
+    }
+
+    private static func decode(_ data: Data) -> MasterKeys? {
+        let decoder = JSONDecoder()
+        decoder.dateDecodingStrategy = .iso8601
+        return try? decoder.decode(MasterKeys.self, from: data)
     }
 
     private static func save(_ keys: MasterKeys, to path: String) throws {

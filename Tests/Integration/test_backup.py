@@ -419,6 +419,9 @@ def test_older_metadata(make_region, tmp_path):
     for file in region.directory.glob("metadata.sqlite*"):
         file.unlink()
     shutil.copy(tmp_path / "metadata.sqlite", region.directory)
+    assert "older than its copies" in region.up(check=False).stderr
+    for copy in region.directory.glob("storage/*/metadata.sqlite"):
+        copy.unlink()
     region.up()
     make("removed")
     # By then, the cleanup of old backups has examined all of them.

@@ -4,6 +4,7 @@
 import contextlib
 import json
 import pathlib
+import shutil
 import signal
 import socket
 import sqlite3
@@ -211,11 +212,65 @@ def test_a_backtrack_serves_only_when_a_majority_knows_of_it(machines, stale):
     result = region.command("backtrack", "--to", timestamp(time.time()), "--timeout", 12, check=False)
     machines.kill("a")
     restart = region.command("up", "--detach", "--timeout", 8, check=False)
-    writer = region.writer_pid()
+    writer, stale_copies = region.writer_pid(), region.status().get("staleCopies", {})
     for copy in copies:
         copy.rmdir()
     assert "is not available" in result.stderr and restart.returncode != 0 and writer is None
+    assert sorted(stale_copies) == [f"storage-{zone}" for zone in stale]
     assert wait_all(region, 3)["volume"] != before["volume"]
+
+
+@pytest.mark.long
+def test_a_new_cluster_serves_only_when_a_majority_knows_of_it(make_region):
+    machines = Machines(make_region)
+    region = machines.region
+    wait_all(region, 1)
+    copies = [machines.by_zone[zone].directory / f"storage/storage-{zone}/metadata.sqlite" for zone in "bc"]
+    for copy in copies:
+        copy.unlink()
+        copy.mkdir()
+    assert region.command("clone", "twin", "--timeout", 10, check=False).returncode != 0
+    for copy in copies:
+        copy.rmdir()
+    region.wait("the clone serves", lambda status: [c["status"] for c in status["clusters"]] == ["available"] * 2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("hosts_first", [True, False])
+def test_older_metadata_replaces_no_newer_copy(make_region, hosts_first):
+    """The supervisor's metadata is lost, and its own copy lacks a cluster."""
+    machines = Machines(make_region, "--take-over-after", "0")
+    region = machines.region
+    wait_all(region, 1)
+    copy = region.directory / "storage/storage-a/metadata.sqlite"
+    older = copy.read_bytes()
+    region.command("clone", "twin")
+    for machine in machines.by_zone.values():
+        machine.down()
+    (region.directory / "metadata.sqlite").unlink()
+    copy.write_bytes(older)
+    before = {zone: revision(machines.by_zone[zone]) for zone in "bc"}
+
+    if not hosts_first:
+        # The older metadata counts past the hosts' revision.
+        while int(revision(region)[0]) <= int(max(before.values(), key=lambda found: int(found[0]))[0]):
+            region.down()
+            region.command("up", "--detach", "--timeout", 1, check=False)
+    for zone in "bc":
+        machines.start(zone)
+    if hosts_first:
+        assert "has newer metadata" in region.command("up", "--detach", "--timeout", 20, check=False).stderr
+    else:
+        region.wait("the refusal is reported", lambda status: ["has newer metadata" in reason for reason in status.get(
+            "staleCopies", {}).values()] == [True, True])
+        region.down()
+    assert {zone: revision(machines.by_zone[zone]) for zone in "bc"} == before
+
+    zone = max("bc", key=lambda zone: int(before[zone][0]))
+    copy.unlink()
+    shutil.copy(machines.by_zone[zone].directory / f"storage/storage-{zone}/metadata.sqlite", region.directory)
+    region.up()
+    assert [cluster["id"] for cluster in region.status()["clusters"]] == ["demo", "twin"]
 
 
 def test_the_region_outlives_its_supervisor(machines):

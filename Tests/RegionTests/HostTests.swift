@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Foundation
+import Keyring
+import Logging
 import Region
 import StorageNode
 import Synchronization
@@ -68,6 +70,44 @@ import Testing
         let moved = try text(try decoded(old).relocated(from: old.path, to: new))
         #expect(moved == (try text(try decoded(new))))
         #expect(moved.contains("/mnt/second") && !moved.contains(old.path))
+    }
+
+    @Test func `a late parcel replaces no file of a later one`() throws {
+        let directory = DataDirectory(path: FileManager.default.temporaryDirectory.path + "/parcel-\(UUID())")
+        defer { try? FileManager.default.removeItem(atPath: directory.path) }
+        try directory.prepare()
+        let receiver = ParcelReceiver(directory, logger: Logger(label: "test"))
+        func unpack(_ files: [String: String], revision: Int, number: Int) throws {
+            let stamp = Parcel.Stamp(start: Knowledge(term: 1, revision: revision), number: number)
+            try receiver.unpack(Parcel(directory: "/a", stamp: stamp, files: files.mapValues { Data($0.utf8) }))
+        }
+        func text(_ place: String) throws -> String {
+            try String(contentsOfFile: "\(directory.path)/\(place)", encoding: .utf8)
+        }
+        try unpack(["keys/ring": "new"], revision: 5, number: 2)
+        try unpack(["keys/ring": "old", "tls/other": "old"], revision: 5, number: 1)
+        #expect(throws: RegionError.self) { try unpack(["keys/ring": "older"], revision: 4, number: 9) }
+        #expect(try [text("keys/ring"), text("tls/other")] == ["new", "old"])
+        try unpack(["keys/ring": "newer"], revision: 6, number: 1)
+        #expect(try text("keys/ring") == "newer")
+    }
+
+    @Test func `a host keeps a key ring that has keys which the supervisor's lacks`() throws {
+        let directory = DataDirectory(path: FileManager.default.temporaryDirectory.path + "/parcel-\(UUID())")
+        defer { try? FileManager.default.removeItem(atPath: directory.path) }
+        try directory.prepare()
+        let source = "\(directory.path)/source.json"
+        let keyring = try LocalKeyring(path: source, create: true)
+        let old = try #require(FileManager.default.contents(atPath: source))
+        _ = try keyring.rotate()
+        let new = try #require(FileManager.default.contents(atPath: source))
+        let receiver = ParcelReceiver(directory, logger: Logger(label: "test"))
+        for (number, ring) in [old, new, old, old].enumerated() {
+            let stamp = Parcel.Stamp(start: .none, number: number)
+            try receiver.unpack(Parcel(directory: "/a", stamp: stamp, files: ["keys/keyring.json": ring]))
+        }
+        let names = try FileManager.default.contentsOfDirectory(atPath: "\(directory.path)/keys").sorted()
+        #expect(names.map { FileManager.default.contents(atPath: "\(directory.path)/keys/\($0)") } == [old, new])
     }
 
     // MARK: - Authentication

@@ -41,6 +41,29 @@ import Testing
         try wait(for: "zones", in: blocked)
     }
 
+    @Test func `restored metadata never supersedes the changes that it has lost`() throws {
+        let files = FileManager.default
+        let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
+        defer { try? files.removeItem(atPath: directory.path) }
+        try directory.prepare()
+        let original = try MetadataStore(path: directory.metadata)
+        try original.beginRun()
+        try original.beginRevision()
+        let shared = try original.version()
+        try files.copyItem(atPath: directory.metadata, toPath: directory.metadata + ".old")
+        try original.beginRevision()
+        let lost = try original.version()
+
+        let restored = try MetadataStore(path: directory.metadata + ".old")
+        for _ in 0..<3 {
+            #expect(try restored.supersedes(shared) && !restored.supersedes(lost) && original.supersedes(lost))
+            for store in [original, restored] {
+                try store.beginRun()
+                try store.beginRevision()
+            }
+        }
+    }
+
     @Test func `a machine that cannot read its copy does not claim to know nothing`() throws {
         let files = FileManager.default
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")

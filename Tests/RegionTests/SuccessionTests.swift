@@ -133,6 +133,17 @@ import Testing
         try c.grant(Self.claim(Term(number: 2, holder: "b"), isManual: true), knowing: Self.known)
     }
 
+    @Test func `a host that slept through a restart of the region does not take it for shut down`() throws {
+        var c = try Self.host("c")
+        _ = c.pass(milliseconds: 20_000)
+        (c.heartbeat.isLast, c.heartbeat.start) = (true, Knowledge(term: 1, revision: 3))
+        var claim = Self.claim(Term(number: 2, holder: "b"))
+        claim.start = c.heartbeat.start
+        #expect(throws: Succession.Refusal.regionIsShutDown) { try c.grant(claim, knowing: Self.known) }
+        claim.start = Self.known
+        try c.grant(claim, knowing: Self.known)
+    }
+
     // MARK: - Interleavings
 
     /// Two hosts that claim a term at once, and a third host. Requests and replies can be lost or arrive in any order.

@@ -132,6 +132,8 @@ package struct AdminReply: Codable, Sendable {
     package var report: HostReport?
     /// If the sender has been superseded, the term of the current supervisor.
     package var term: Term?
+    /// For `report`: the version of a host's copy of the metadata, if it has a readable one.
+    package var copy: MetadataVersion?
     /// The number of processes signalled, for `signalEngine`.
     package var count: Int?
     /// A reply to `keys` has either this or `refusal`.

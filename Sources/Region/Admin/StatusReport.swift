@@ -225,6 +225,8 @@ package struct StatusReport: Codable, Sendable {
     package var host: Host?
     /// Why machines cannot write to their data directory, by zone; omitted if all can.
     package var failedDisks: [String: String]?
+    /// Why copies of the metadata are out of date, by storage process; omitted if none is known to be.
+    package var staleCopies: [String: String]?
 
     /// Connection commands for local and remote clients: each cluster's endpoints, the writer's first.
     package var clientLines: [(cluster: String, lines: [String])] {

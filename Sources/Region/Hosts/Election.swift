@@ -57,9 +57,11 @@ struct Election: Sendable {
     }
 
     /// Requests the other machines' votes in parallel. With a majority, it does not wait for the lost machine.
-    func claim(_ term: Term, isManual: Bool) throws -> Answer {
+    ///
+    /// - Parameter heartbeat: the last one that this host has received; nil if an operator ordered the takeover
+    func claim(_ term: Term, after heartbeat: Heartbeat?) throws -> Answer {
         let context = try HostLine.context(LocalAuthority(existingIn: directory.tls))
-        let claim = Succession.Claim(term, knowledge: knowledge, isManual: isManual)
+        let claim = Succession.Claim(term, knowledge: knowledge, isManual: heartbeat == nil, start: heartbeat?.start)
         let tally = Tally()
         for host in others {
             let line = HostLine(host, context, from: directory, in: nil)
@@ -117,7 +119,7 @@ struct Election: Sendable {
         let end = ContinuousClock.now + .milliseconds(Succession.presenceMilliseconds + 2000)
         while true {
             let term = succession.nextTerm
-            let answer = try attempt.claim(term, isManual: true)
+            let answer = try attempt.claim(term, after: nil)
             for other in answer.others { succession.learn(of: other) }
             if succession.conclude(term, votes: answer.votes) {
                 try termStore.save(term)

@@ -107,7 +107,7 @@ extension HostAgent {
         if let trouble = disk.trouble { throw RegionError("its disk has failed: \(trouble)", remedy: "repair it") }
         logger.info("the region's supervisor is not responding: this host is trying to take over")
         let attempt = try Election(in: directory, logger: logger)
-        let answer = try attempt.claim(term, isManual: false)
+        let answer = try attempt.claim(term, after: standing.withLock { $0.succession.heartbeat })
         var hasWon = false
         try promise { succession in
             for other in answer.others { succession.learn(of: other) }

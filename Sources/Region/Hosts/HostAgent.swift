@@ -28,6 +28,9 @@ package final class HostAgent: Sendable {
     let directory: DataDirectory
     let invitation: Invitation
     private let machine: LocalMachine
+    private let parcels: ParcelReceiver
+    /// The version of the local copy of the metadata. Its disk may hang while the others work, so `report` uses this.
+    private let copy: Mutex<MetadataVersion?>
     private let engines: [EngineKind: RegionSetup.Installation]
     let logger: Logger
     private let children = Mutex<[String: any RoleKeeper]>([:])
@@ -87,8 +90,10 @@ package final class HostAgent: Sendable {
     ) throws {
         self.directory = directory
         self.logger = logger
+        parcels = ParcelReceiver(directory, logger: logger)
         try directory.prepare()
         self.invitation = try Self.accept(invitation, in: directory)
+        copy = Mutex(MetadataCopies(directory: directory, logger: logger).version())
         standing = Mutex(try Standing(self.invitation, in: directory))
         engines = try RegionSetup.installed(options, directory: directory, environment: environment)
         let shim = try ShimLibrary.locate(executable: executable, environment: environment)
@@ -244,7 +249,12 @@ package final class HostAgent: Sendable {
         var reply = AdminReply(ok: true)
         do {
             switch (request.term, request.order) {
-            case (let term?, _): try hear(term)
+            case (let term?, _):
+                try hear(term)
+                guard let parcel = request.parcel else { break }
+                try parcels.unpack(parcel)
+                // A vote that was cast meanwhile did not count these files, so the sender must not count them either.
+                try hear(term)
             case (nil, .claim(let claim)?):
                 try grant(claim)
                 return reply
@@ -253,6 +263,7 @@ package final class HostAgent: Sendable {
             if let role = request.role { return try pass(request, to: role, emit: emit) }
             switch (request.command, request.order) {
             case (.watch, _): try watch(in: request.term, emit)
+            case (.host, .report?): reply.copy = copy.withLock { $0 }
             case (.host, let command?):
                 reply.count = try perform(command, request.parcel)
                 reply.report = report()
@@ -272,7 +283,6 @@ package final class HostAgent: Sendable {
     private func pass(_ request: AdminRequest, to role: String, emit: (AdminReply) -> Bool) throws -> AdminReply {
         var request = request
         if let parcel = request.parcel {
-            try parcel.unpack(in: directory)
             let instance = try request.adoption?.instance.map { try adapt($0, from: parcel.directory) }
             request.adoption?.instance = instance
         }
@@ -310,7 +320,6 @@ package final class HostAgent: Sendable {
         switch command {
         case .run(let settings, let isAnew):
             guard let parcel else { throw Self.unclear }
-            try parcel.unpack(in: directory)
             var own = settings.relocated(from: parcel.directory, to: directory)
             own.instances = try settings.instances.map { try adapt($0, from: parcel.directory) }
             try run(own, isAnew: isAnew)
@@ -328,7 +337,9 @@ package final class HostAgent: Sendable {
             let settings = try? RoleConfiguration.load(directory.configuration(RoleKind.instance.role(id)))
             try machine.removeInstance(id, settings?.instances.first?.engine)
         case .makeNodeDirectory(let path): try machine.makeNodeDirectory(path)
-        case .keep: try parcel?.unpack(in: directory)
+        case .keep:
+            guard let new = MetadataCopies(directory: directory, logger: logger).version() else { break }
+            copy.withLock { if new.knowledge >= $0?.knowledge ?? .none { $0 = new } }
         case .report: break
         case .heartbeat(let heartbeat): receive(heartbeat)
         // With a failed disk of its own, this host could neither take over nor vote.

@@ -2,6 +2,7 @@
 
 internal import Engines
 package import StorageNode
+internal import Synchronization
 
 /// The supervisor's channel to one host, over mutually authenticated TLS.
 ///
@@ -11,19 +12,42 @@ package final class HostLine: Sendable {
     /// The name in the supervisor's certificate.
     package static let supervisor = "supervisor"
     private static let connectMilliseconds = 2000
+    private static let reportSeconds = 3
 
     let host: HostRecord
     /// The supervisor's data directory.
     private let directory: DataDirectory
     private let context: TLSContext
     private let term: Term?
+    private let metadata: MetadataStore?
+    /// The version of the metadata that the supervisor started with.
+    let start: Knowledge
+    private let isChecked = Atomic(false)
+    /// How many parcels have been packed.
+    private let parcels = Atomic(0)
 
-    /// - Parameter term: the supervisor's term, or nil if it has not begun one yet
-    package init(_ host: HostRecord, _ context: TLSContext, from directory: DataDirectory, in term: Term?) {
+    /// - Parameters:
+    ///   - term: the supervisor's term, or nil if it has not begun one yet
+    ///   - metadata: the supervisor's, with its present version; nil for a line that carries no parcels
+    package init(
+        _ host: HostRecord, _ context: TLSContext, from directory: DataDirectory, in term: Term?,
+        metadata: (store: MetadataStore, start: Knowledge)? = nil
+    ) {
         self.host = host
         self.directory = directory
         self.context = context
         self.term = term
+        self.metadata = metadata?.store
+        start = metadata?.start ?? .none
+    }
+
+    /// The lines of a supervisor that is starting.
+    static func all(
+        to hosts: [HostRecord], from directory: DataDirectory, _ metadata: MetadataStore, _ authority: LocalAuthority
+    ) throws -> [HostLine] {
+        let (context, term) = (try context(authority), try RegionSetup.term(metadata))
+        let start = try metadata.knowledge()
+        return hosts.map { HostLine($0, context, from: directory, in: term, metadata: (metadata, start)) }
     }
 
     /// The supervisor's TLS identity and trusted authority.
@@ -60,6 +84,26 @@ package final class HostLine: Sendable {
         return socket
     }
 
+    /// Whether the host's metadata has changes that the supervisor's lacks, as after that was restored from a copy.
+    /// - Throws: `Superseded` if the host follows another supervisor, or an error if it does not answer
+    func isAhead() throws -> Bool {
+        guard !isChecked.load(ordering: .relaxed) else { return false }
+        var request = AdminRequest(.host)
+        request.order = .report
+        let copy = try AdminClient(self).send(request, timeoutSeconds: Self.reportSeconds).copy
+        if let copy, try metadata?.supersedes(copy) == false { return true }
+        isChecked.store(true, ordering: .relaxed)
+        return false
+    }
+
+    /// - Parameter paths: of files in the supervisor's data directory
+    /// - Throws: if they would replace newer state, which may be the only copy of a volume's key
+    func parcel(of paths: [String]) throws -> Parcel {
+        guard try !isAhead() else { throw RegionError.isBehind(host) }
+        let number = parcels.add(1, ordering: .acquiringAndReleasing).newValue
+        return try Parcel(paths, in: directory, stamp: Parcel.Stamp(start: start, number: number))
+    }
+
     /// Adds the term, role and files that a host needs to a request.
     func addressed(_ request: AdminRequest, to role: String?) throws -> AdminRequest {
         var request = request
@@ -67,8 +111,18 @@ package final class HostLine: Sendable {
         request.role = role
         if let adoption = request.adoption {
             let files = adoption.instance?.engine.identity?.files ?? []
-            request.parcel = try Parcel([directory.keyring] + files, in: directory)
+            request.parcel = try parcel(of: [directory.keyring] + files)
         }
         return request
+    }
+}
+
+extension RegionError {
+    static func isBehind(_ host: HostRecord) -> RegionError {
+        RegionError(
+            "the host of zone \(host.zone) has newer metadata than this machine",
+            remedy:
+                "run `borealis down`, delete storage/*/metadata.sqlite here, and replace metadata.sqlite and the key "
+                + "ring with that host's storage/storage-\(host.zone)/metadata.sqlite and keys/keyring.json")
     }
 }

@@ -20,7 +20,7 @@ package enum AgentCommand: Codable, Sendable {
     case makeNodeDirectory(String)
     /// Stores the files of the request's parcel.
     case keep
-    /// Only replies, which tells a supervisor whether it has been superseded.
+    /// Only replies, which tells a supervisor whether it has been superseded, and the version of the host's metadata.
     case report
     /// Stores the supervisor's heartbeat.
     case heartbeat(Heartbeat)
@@ -41,6 +41,8 @@ package struct Heartbeat: Codable, Sendable, Equatable {
     package var successors: [String] = []
     /// Whether the region is being shut down, so that no host needs to take over.
     package var isLast = false
+    /// The version of the metadata that the supervisor started with, which tells its runs apart.
+    package var start: Knowledge?
 
     package init() {}
 }

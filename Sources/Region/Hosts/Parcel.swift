@@ -1,44 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
-internal import Files
 package import Foundation
 
 /// The files that accompany settings sent to another machine.
 package struct Parcel: Codable, Hashable, Sendable {
+    /// Orders the parcels of all supervisors. It is taken before the files are read.
+    package struct Stamp: Codable, Hashable, Comparable, Sendable {
+        /// The version of the metadata that the sender started with. Every start makes a new one.
+        package var start: Knowledge
+        package var number: Int
+
+        package init(start: Knowledge, number: Int) {
+            self.start = start
+            self.number = number
+        }
+
+        package static func < (left: Stamp, right: Stamp) -> Bool {
+            (left.start, left.number) < (right.start, right.number)
+        }
+    }
+
     /// The data directory that the settings' paths refer to.
     package var directory: String
+    package var stamp: Stamp
     /// File contents, by path relative to `directory`.
     package var files: [String: Data]
 
-    package init(directory: String, files: [String: Data]) {
+    package init(directory: String, stamp: Stamp, files: [String: Data]) {
         self.directory = directory
+        self.stamp = stamp
         self.files = files
     }
 
     /// - Parameter paths: of files in the directory
-    init(_ paths: [String], in directory: DataDirectory) throws {
-        self.init(directory: directory.path, files: [:])
+    init(_ paths: [String], in directory: DataDirectory, stamp: Stamp) throws {
+        self.init(directory: directory.path, stamp: stamp, files: [:])
         for path in paths {
             guard let place = directory.place(of: path), let content = FileManager.default.contents(atPath: path) else {
                 throw RegionError("cannot read \(path)", remedy: "restart the region to recreate missing files")
             }
             files[place] = content
-        }
-    }
-
-    /// Writes the files to the same relative paths in another data directory, accessible only to its owner.
-    func unpack(in directory: DataDirectory) throws {
-        for (place, content) in files.sorted(by: { $0.key < $1.key }) {
-            guard !place.split(separator: "/").contains("..") else {
-                throw RegionError(
-                    "\(place) is outside the data directory", remedy: "use the same borealis version on both machines")
-            }
-            let path = "\(directory.path)/\(place)"
-            let parent = (path as NSString).deletingLastPathComponent
-            try directory.make(parent, mode: 0o700)
-            // An earlier attempt may have failed after its rename.
-            if try !ConfigurationFile.write(content, to: path) { try Directory.sync(parent) }
         }
     }
 }

@@ -98,7 +98,7 @@ final class RemoteKeeper: RoleKeeper {
         guard isDown || new != told else { return }
         let settings = try RoleConfiguration.load(file)
         try host.perform(
-            .run(settings, isAnew: contact != told?.contact), files: try Parcel(settings.files, in: directory))
+            .run(settings, isAnew: contact != told?.contact), files: try host.line.parcel(of: settings.files))
         state.withLock { $0.told = new }
     }
 

@@ -42,12 +42,9 @@ final class RemoteMachine: Machine {
     /// The machines of a region, by zone.
     static func all(of setup: RegionSetup, logger: Logger) throws -> [String: RemoteMachine] {
         guard !setup.hosts.isEmpty else { return [:] }
-        let (context, term) = (try HostLine.context(setup.authority), try RegionSetup.term(setup.metadata))
-        let machines = setup.hosts.map { host in
-            let line = HostLine(host, context, from: setup.directory, in: term)
-            return (host.zone, RemoteMachine(line, setup.directory, logger: logger))
-        }
-        return Dictionary(uniqueKeysWithValues: machines)
+        let lines = try HostLine.all(to: setup.hosts, from: setup.directory, setup.metadata, setup.authority)
+        return Dictionary(
+            uniqueKeysWithValues: lines.map { ($0.host.zone, RemoteMachine($0, setup.directory, logger: logger)) })
     }
 
     /// Watches the host for the life of this process.
@@ -140,7 +137,7 @@ final class RemoteMachine: Machine {
     /// Sends the host copies of the region's state, and the other files that it needs to become the supervisor.
     func keep(_ copies: [String: Data]) throws {
         let others = [directory.keyring, "\(directory.tls)/authority.key"] + directory.controlFiles
-        var parcel = try Parcel(others.filter { access($0, F_OK) == 0 }, in: directory)
+        var parcel = try line.parcel(of: others.filter { access($0, F_OK) == 0 })
         parcel.files.merge(copies) { $1 }
         try perform(.keep, files: parcel)
     }

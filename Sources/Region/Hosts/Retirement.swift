@@ -23,6 +23,7 @@ enum Retirement {
                 // The successors may all fail to run the region, and then no heartbeat ever gives this machine a turn.
                 var heartbeat = Heartbeat()
                 (heartbeat.patienceSeconds, heartbeat.successors) = (try RegionSetup.patienceSeconds(metadata), [zone])
+                heartbeat.start = try metadata.knowledge()
                 try ConfigurationFile.save(heartbeat, to: directory.heartbeat)
             }
         }
@@ -39,25 +40,23 @@ enum Retirement {
         }
     }
 
-    /// Asks the hosts whether another machine has taken over the region.
+    /// Asks the hosts whether another machine has taken over the region, or this machine's metadata is an older copy.
     ///
-    /// - Throws: `Superseded` if any host says so. Unreachable hosts are ignored.
+    /// - Throws: `Superseded` in the first case, and a `RegionError` in the second. Unreachable hosts are ignored.
     static func check(_ directory: DataDirectory) throws {
         let metadata = try MetadataStore(path: directory.metadata)
         let hosts = try metadata.hosts().filter { $0.address != nil }
         // Without an authority no host can be asked. The start then creates one, and writes new invitations.
         guard !hosts.isEmpty, !LocalAuthority.isMissing(in: directory.tls) else { return }
-        let context = try HostLine.context(LocalAuthority(existingIn: directory.tls))
-        let term = try RegionSetup.term(metadata)
         let newer = Mutex<[Term]>([])
-        hosts.forEachAtOnce { host in
-            var request = AdminRequest(.host)
-            request.order = .report
-            let client = AdminClient(HostLine(host, context, from: directory, in: term))
-            do { _ = try client.send(request, timeoutSeconds: 3) } catch {
+        let ahead = Mutex<[HostRecord]>([])
+        let lines = try HostLine.all(to: hosts, from: directory, metadata, LocalAuthority(existingIn: directory.tls))
+        lines.forEachAtOnce { line in
+            do { if try line.isAhead() { ahead.withLock { $0.append(line.host) } } } catch {
                 if let error = error as? Superseded { newer.withLock { $0.append(error.term) } }
             }
         }
         if let newest = newer.withLock({ $0.max { $0.number < $1.number } }) { throw Superseded(term: newest) }
+        if let host = ahead.withLock({ $0.min { $0.zone < $1.zone } }) { throw RegionError.isBehind(host) }
     }
 }

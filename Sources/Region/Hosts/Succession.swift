@@ -27,11 +27,14 @@ package struct Succession: Sendable {
         package var knowledge: Knowledge
         /// Whether an operator ordered the takeover, which is then allowed even if the region was shut down.
         package var isManual: Bool
+        /// The `start` of the candidate's last heartbeat.
+        package var start: Knowledge?
 
-        package init(_ term: Term, knowledge: Knowledge, isManual: Bool) {
+        package init(_ term: Term, knowledge: Knowledge, isManual: Bool, start: Knowledge? = nil) {
             self.term = term
             self.knowledge = knowledge
             self.isManual = isManual
+            self.start = start
         }
     }
 
@@ -87,7 +90,9 @@ package struct Succession: Sendable {
     package mutating func grant(_ claim: Claim, knowing own: Knowledge) throws {
         if claim.term == term { return }
         guard sinceHeard >= Self.presenceMilliseconds else { throw Refusal.supervisorIsHeard }
-        guard claim.isManual || !heartbeat.isLast else { throw Refusal.regionIsShutDown }
+        // This machine may have been off when the region was started again.
+        let isShutDown = heartbeat.isLast && claim.start ?? .none <= heartbeat.start ?? .none
+        guard claim.isManual || !isShutDown else { throw Refusal.regionIsShutDown }
         guard own <= claim.knowledge else { throw Refusal.knowsMore }
         try follow(claim.term)
         waited = -Self.graceMilliseconds

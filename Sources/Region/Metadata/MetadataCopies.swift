@@ -20,9 +20,9 @@ internal import Synchronization
 package final class MetadataCopies: Sendable {
     private static let name = "metadata.sqlite"
     private static let controlName = "control.sqlite"
-    private static let revision = "revision"
     /// The longest delay between retries of a failed copy while nothing changes.
     private static let longestPause: Duration = .seconds(300)
+    private static let diskPatience: Duration = .seconds(5)
 
     private let directory: DataDirectory
     private let logger: Logger
@@ -31,6 +31,8 @@ package final class MetadataCopies: Sendable {
     private let listed = Mutex<[String]>([])
     /// Whether the last `save` failed, so that the copies may lack a change although none is being written.
     let hasFailed = Atomic(false)
+    /// Why the last attempt to write a copy failed, by storage process.
+    let troubles = Mutex<[String: String]>([:])
     /// Signalled with each change.
     private let news = EventCount()
     /// The callbacks that send a copy to another machine, by storage process.
@@ -69,7 +71,7 @@ package final class MetadataCopies: Sendable {
     package func save(_ metadata: MetadataStore) throws {
         var isBegun = false
         defer { hasFailed.store(!isBegun, ordering: .releasing) }
-        try metadata.set(Self.revision, to: "\(try Self.number(of: metadata) + 1)")
+        try metadata.beginRevision()
         isBegun = true
         for role in lastingRoles() + carriers.withLock({ Array($0.keys) }) {
             let isUnderWay = changed.withLock { $0.updateValue(true, forKey: role) != nil }
@@ -82,17 +84,19 @@ package final class MetadataCopies: Sendable {
     /// retried on the next change and otherwise with backoff.
     private func writeChanges(of metadata: MetadataStore, for role: String) {
         var backoff = Backoff(longest: Self.longestPause)
-        var trouble: String?
         while true {
             let seen = news.value
             guard takeChange(for: role) else { return }
-            do { try write(metadata, for: role) } catch {
+            do {
+                try write(metadata, for: role)
+                troubles.withLock { $0[role] = nil }
+            } catch {
                 changed.withLock { $0[role] = true }
                 let reason = "\(error)"
+                let isNews = troubles.withLock { $0.updateValue(reason, forKey: role) != reason }
                 logger.log(
-                    level: reason == trouble ? .debug : .warning, "a copy of the metadata cannot be written",
+                    level: isNews ? .warning : .debug, "a copy of the metadata cannot be written",
                     metadata: ["process": "\(role)", "error": "\(reason)"])
-                trouble = reason
                 news.wait(seen: seen, milliseconds: Int32(backoff.delay(afterRunOf: .zero) / .milliseconds(1)))
             }
         }
@@ -130,6 +134,19 @@ package final class MetadataCopies: Sendable {
         return copies.max { $0.1 < $1.1 }
     }
 
+    /// Nil if this machine has no readable copy, or its disk hangs.
+    func version() -> MetadataVersion? {
+        let found = Mutex<MetadataVersion?>(nil)
+        let isDone = Latch()
+        Thread.detachNewThread { [self] in
+            let version = try? newest().map { try MetadataStore(path: $0.path, isReadOnly: true).version() }
+            found.withLock { $0 = version }
+            isDone.open()
+        }
+        _ = isDone.wait(Self.diskPatience)
+        return found.withLock { $0 }
+    }
+
     /// The version of the newest copy on this machine.
     /// - Throws: if a copy cannot be read. It may hold a change that only one other machine has.
     package func knowledge() throws -> Knowledge { try paths().map(Self.knowledge(in:)).max() ?? .none }
@@ -139,9 +156,16 @@ package final class MetadataCopies: Sendable {
     }
 
     private static func knowledge(in path: String) throws -> Knowledge {
-        let store = try MetadataStore(path: path, isReadOnly: true)
-        let term = try store.setting(RegionSetup.termSetting).map { try MetadataStore.document($0) as Term }
-        return Knowledge(term: term?.number ?? 0, revision: try number(of: store))
+        try MetadataStore(path: path, isReadOnly: true).knowledge()
+    }
+
+    /// Refuses metadata that is older than a copy on this machine, which may have the only keys of later volumes.
+    func check(_ metadata: MetadataStore) throws {
+        guard let version = version(), try !metadata.supersedes(version) else { return }
+        throw RegionError(
+            "\(directory.metadata) is older than its copies",
+            remedy: "move it away, and `up` restores the newest; to discard the later changes instead, delete "
+                + "\(directory.path)/\(Self.place(of: "*"))")
     }
 
     /// Restores missing metadata from the newest copy.
@@ -186,9 +210,5 @@ package final class MetadataCopies: Sendable {
             listed = found ?? listed
             return listed
         }
-    }
-
-    private static func number(of metadata: MetadataStore) throws -> Int {
-        try metadata.setting(revision).flatMap { Int($0) } ?? 0
     }
 }

@@ -38,8 +38,6 @@ struct RegionSetup {
     let servesAtMachines: Bool
     /// Whether clients on other machines can connect.
     var isPublic: Bool { network != nil || servesAtMachines }
-    /// The copy that lost metadata were restored from.
-    private(set) var restoredFrom: String?
 
     struct Installation {
         let accounts: EngineAccounts
@@ -54,12 +52,7 @@ struct RegionSetup {
         self.options = options
         self.directory = directory
         copies = MetadataCopies(directory: directory, logger: logger)
-        var isNew = !directory.hasMetadata
-        if isNew, directory.exists { try directory.checkFormat() }
-        if isNew, let copy = try copies.restore() {
-            restoredFrom = copy
-            isNew = false
-        }
+        let isNew = !directory.hasMetadata
         // Validate first, so that invalid options leave a fresh directory untouched.
         if isNew {
             _ = try Self.checked(options, Self.firstClusters, directory: directory, environment: environment)

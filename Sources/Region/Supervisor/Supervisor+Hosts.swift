@@ -63,6 +63,7 @@ extension Supervisor {
 
     private func heartbeat(to host: RemoteMachine) throws -> Heartbeat {
         var heartbeat = Heartbeat()
+        heartbeat.start = host.line.start
         heartbeat.isLast = isSayingGoodbye.load(ordering: .acquiring)
         guard !heartbeat.isLast, let address = host.line.host.address else { return heartbeat }
         heartbeat.topology = try topology().limited { $0.host == address.host }
@@ -137,6 +138,7 @@ extension Supervisor {
     }
 
     private func end(_ report: HostReport, on host: RemoteMachine) throws {
+        guard try !host.line.isAhead() else { return }
         let records = try setup.metadata.instances()
         // An instance's name may since have been reused in another zone.
         let elsewhere = Set(records.filter { $0.zone != host.line.host.zone }.map { RoleKind.instance.role($0.id) })

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import Foundation
 internal import Logging
 internal import Synchronization
@@ -19,6 +20,11 @@ extension Supervisor {
         }
         guard setup.layout == .zones else { return tellStorageProcesses(Adoption(key: key, instance: settings)) }
         if !keyKnown { tellStorageProcesses(Adoption(key: key, instance: nil)) }
+        // A secondary takes no commits, and a deposed primary must become one at once.
+        let isSecondary = settings.engine.replication?.isSecondary == true
+        guard try isMetadataCopied || isSecondary || cluster(record.cluster).state == .available else {
+            return adoptOnceCopied(record.id)
+        }
         let role = RoleKind.instance.role(record.id)
         guard let keeper = keeper(ofRole: role) else {
             guard let configuration = try setup.roles().first(where: { $0.role == role }) else { return }
@@ -26,6 +32,18 @@ extension Supervisor {
         }
         // A hung storage process may have taken long enough for a failover to change the instance's part.
         tell(Adoption(key: key, instance: keyKnown ? settings : try setup.instance(record)), to: keeper)
+    }
+
+    private func adoptOnceCopied(_ id: String) {
+        guard memory.withLock({ $0.resuming.insert(id).inserted }) else { return }
+        Thread.detachNewThread { [self] in finishResuming(id) }
+    }
+
+    /// Starts an instance that is in `resuming`, as soon as the other machines know of its volume.
+    func finishResuming(_ id: String) {
+        awaitMetadataCopy()
+        memory.withLock { _ = $0.resuming.remove(id) }
+        if !isEnding { adoptCurrent(id, keyKnown: true) }
     }
 
     /// Sends the storage processes a volume's key, and the instance if they are to run one.

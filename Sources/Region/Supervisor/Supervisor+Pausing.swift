@@ -183,8 +183,6 @@ extension Supervisor {
         // Wait for the endpoint process to free the instance's address. If that process has exited, it is already free.
         let address = EndpointRecord.id(instance: record.id)
         waitUntil(timeout: Self.endpointPatience) { !endpointReports.contains { $0.id == address } }
-        awaitMetadataCopy()
-        memory.withLock { _ = $0.resuming.remove(record.id) }
-        adoptCurrent(record.id, keyKnown: true)
+        finishResuming(record.id)
     }
 }

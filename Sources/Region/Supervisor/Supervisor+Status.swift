@@ -22,7 +22,8 @@ extension Supervisor {
             clusters: try clusters(answers), nodes: nodes(answers),
             processes: ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
-            faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks)
+            faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks,
+            staleCopies: setup.copies.troubles.withLock { $0.isEmpty ? nil : $0 })
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
         return report
     }

@@ -46,7 +46,7 @@ extension Supervisor {
         /// Clusters that are being paused, and those whose endpoints have stopped admitting clients for the pause.
         var pausing: Set<String> = []
         var held: Set<String> = []
-        /// Instances of a resumed cluster that are waiting to get their address back from the endpoint process.
+        /// Instances that wait for the endpoint process to free their address, or for the metadata to be copied.
         var resuming: Set<String> = []
         /// The running backtrack or upgrade, by cluster.
         var exchanging: [String: Turn] = [:]

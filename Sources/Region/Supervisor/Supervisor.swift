@@ -99,22 +99,28 @@ package final class Supervisor: Sendable {
         } else if options.takesOver, !directory.hasMetadata {
             throw RegionError("\(directory.path) is not a host's data directory", remedy: "specify one with --data")
         }
+        let copies = MetadataCopies(directory: directory, logger: logger)
+        if !directory.hasMetadata {
+            if directory.exists { try directory.checkFormat() }
+            if let copy = try copies.restore() {
+                logger.warning("restored the missing metadata from a copy", metadata: ["copy": "\(copy)"])
+            }
+        }
         // Check before changing or starting anything: this machine's metadata may be stale.
         if directory.hasMetadata {
             do { try Retirement.check(directory) } catch let error as Superseded {
                 try Retirement.run(in: directory, for: error.term, logger: logger)
                 throw error
             }
+            try copies.check(MetadataStore(path: directory.metadata))
         }
         setup = try RegionSetup(
             options, directory: directory, executable: executable, environment: environment, logger: logger)
-        if let copy = setup.restoredFrom {
-            logger.warning("restored the missing metadata from a copy", metadata: ["copy": "\(copy)"])
-        }
         let store = BackupStore(try setup.backupAddress(), in: directory, environment: environment)
         backups = Backups(setup, store, logger: logger)
         local = LocalMachine(
             directory: directory, executable: executable, environment: environment, logger: logger)
+        try setup.metadata.beginRun()
         hosts = try RemoteMachine.all(of: setup, logger: logger)
         for (zone, host) in hosts {
             let role = RegionSetup.storageRole(ofZone: zone)
@@ -257,9 +263,15 @@ package final class Supervisor: Sendable {
         }
     }
 
-    /// After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
+    /// Whether no machine can take over the region without the metadata as it was last saved.
+    var isMetadataCopied: Bool {
+        guard Succession.isEnough(hosts.count - 1) else { return true }
+        return !setup.copies.hasFailed.load(ordering: .acquiring) && setup.copies.isOnMajority
+    }
+
+    /// A successor that lacks a cluster's new volume, as after a backtrack, would lose the commits made to it.
     func awaitMetadataCopy() {
-        guard Succession.isEnough(hosts.count - 1) else { return }
+        guard !isMetadataCopied else { return }
         waitUntil(every: .seconds(1)) {
             isEnding || !setup.copies.hasFailed.load(ordering: .acquiring) || (try? setup.saveCopies()) != nil
         }

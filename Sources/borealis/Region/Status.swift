@@ -36,6 +36,9 @@ struct Status: ParsableCommand {
         for (zone, trouble) in (report.failedDisks ?? [:]).sorted(by: <) {
             warn("the disk of zone \(zone)'s machine has failed: \(trouble)")
         }
+        for (role, trouble) in (report.staleCopies ?? [:]).sorted(by: <) {
+            warn("the copy of the metadata at \(role) is out of date: \(trouble)")
+        }
         let supervisor = report.processes.first { $0.role == "supervisor" }?.pid
         if let supervisor, Executable.differs(from: supervisor) {
             warn("the region is running another build of borealis: to switch, run `borealis down`, then `borealis up`")

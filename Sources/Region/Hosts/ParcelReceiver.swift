@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Files
+internal import Foundation
+internal import Keyring
+package import Logging
+internal import Synchronization
+internal import VolumeDriver
+
+/// Writes the files of parcels into a host's data directory, but never over those of a later parcel.
+///
+/// A parcel that waits for a hung disk outlives its request, and the supervisor sends others meanwhile. If it replaced
+/// their key ring, this host could take over the region with metadata that no key opens.
+package final class ParcelReceiver: Sendable {
+    /// The stamp of one file's content. Each has its own lock, so that a hung disk holds up no file on another.
+    private final class Version: Sendable { let stamp = Mutex<Parcel.Stamp?>(nil) }
+
+    private let directory: DataDirectory
+    private let logger: Logger
+    /// By relative path. Memory suffices, since no request outlives this process.
+    private let versions = Mutex<[String: Version]>([:])
+
+    package init(_ directory: DataDirectory, logger: Logger) {
+        self.directory = directory
+        self.logger = logger
+    }
+
+    /// Writes the files durably, accessible only to the directory's owner. In this order, keys precede the metadata.
+    package func unpack(_ parcel: Parcel) throws {
+        for (place, content) in parcel.files.sorted(by: { $0.key < $1.key }) {
+            guard !place.split(separator: "/").contains("..") else {
+                throw RegionError(
+                    "\(place) is outside the data directory", remedy: "use the same borealis version on both machines")
+            }
+            try version(of: place).stamp.withLock { stamp in
+                if let stamp, stamp > parcel.stamp {
+                    // A later parcel of the same supervisor has all that this one has. Another supervisor's may not.
+                    if stamp.start == parcel.stamp.start { return }
+                    throw RegionError("a later supervisor has written \(place)", remedy: "restart `borealis host`")
+                }
+                try write(content, to: "\(directory.path)/\(place)")
+                stamp = parcel.stamp
+            }
+        }
+    }
+
+    private func version(of place: String) -> Version {
+        versions.withLock { versions in
+            let version = versions[place] ?? Version()
+            versions[place] = version
+            return version
+        }
+    }
+
+    private func write(_ content: Data, to path: String) throws {
+        let parent = (path as NSString).deletingLastPathComponent
+        try directory.make(parent, mode: 0o700)
+        if path == directory.keyring { try saveKeys(lackingIn: content) }
+        // An earlier attempt may have failed after its rename.
+        if try !ConfigurationFile.write(content, to: path) { try Directory.sync(parent) }
+    }
+
+    /// The supervisor's key ring may be an old copy, or a successor's that never heard of this machine's newest keys.
+    private func saveKeys(lackingIn content: Data) throws {
+        guard LocalKeyring.wouldLoseKeys(replacing: directory.keyring, with: content),
+            let old = try PrivateFile.read(directory.keyring)
+        else { return }
+        let path = "\(directory.keyring).displaced-\(Date().microseconds)"
+        try PrivateFile.write(old, to: path)
+        logger.error(
+            "the supervisor's key ring lacks keys of this host's, which is kept", metadata: ["file": "\(path)"])
+    }
+}
