@@ -67,7 +67,7 @@ package struct KeyRefusal: Error, Codable, Sendable, Equatable, CustomStringConv
     package var kind: Kind
     package var description: String
 
-    init(_ kind: Kind, _ description: String) {
+    package init(_ kind: Kind, _ description: String) {
         self.kind = kind
         self.description = description
     }

@@ -123,12 +123,14 @@ package final class LocalKeyring: KeyProvider {
     package func rotate() throws -> Int { try change { $0.rotateOwn(now: Self.now) } }
 
     /// Rotates the customer keys that are due and returns their ids.
-    package func rotateDue() throws -> [String] {
-        let isDue = keys.withLock { keys in
+    /// - Parameter check: given the ids if there are any; throws to put the rotation off
+    package func rotateDue(after check: ([String]) throws -> Void) throws -> [String] {
+        let due = keys.withLock { keys in
             var next = keys
-            return !next.rotateDue(now: Self.now).isEmpty
+            return next.rotateDue(now: Self.now)
         }
-        guard isDue else { return [] }
+        guard !due.isEmpty else { return [] }
+        try check(due)
         return try change { $0.rotateDue(now: Self.now) }
     }
 

@@ -192,6 +192,45 @@ def test_a_key_ring_that_lacks_one_key_stops_only_its_cluster(own):
 
 
 @pytest.mark.long
+def test_an_old_copy_of_the_key_ring_is_not_rotated(own):
+    """It would get a second, different version 2."""
+    kms, path = own.client("kms"), own.region.directory / "keys/keyring.json"
+    key = kms.create_key()["KeyMetadata"]["KeyId"]
+    kms.enable_key_rotation(KeyId=key)
+    name = own.create(KmsKeyId=key)
+    own.region.down()
+    let_days_pass(own.region, 366)
+    outdated = path.read_text()
+    own.region.up()
+    until("the data key is sealed anew", lambda: sealed(own.region, name) == (key, 2))
+    current = path.read_text()
+
+    own.region.down()
+    path.write_text(outdated)
+    own.region.command("up", "--detach", "--timeout", 5, check=False)
+    own.wait_answers()
+    with pytest.raises(kms.exceptions.KMSInvalidStateException, match="lacks version 2"):
+        kms.rotate_key_on_demand(KeyId=key)
+    until("the rotation is put off", lambda: own.region.has_logged("cannot rotate the master keys"))
+    assert path.read_text() == outdated
+    restart(own, lambda: path.write_text(current))
+    own.delete(name)
+
+
+@pytest.mark.long
+def test_lost_access_keys_are_not_replaced_silently(own):
+    path = own.region.directory / "keys/access.json"
+    keys = path.read_text()
+    own.region.down()
+    path.rename(path.with_suffix(".away"))
+    own.region.command("up", "--detach", "--timeout", 5, check=False)
+    until("the reason is given", lambda: any(
+        "access.json is missing" in (process.get("reason") or "") for process in own.region.status()["processes"]))
+    restart(own, lambda: path.with_suffix(".away").rename(path))
+    assert path.read_text() == keys
+
+
+@pytest.mark.long
 def test_a_key_is_disabled_during_a_backtrack(own):
     """The backtrack completes once the key is enabled again."""
     kms, region = own.client("kms"), own.region

@@ -48,8 +48,7 @@ package struct AccessKeys: Codable, Sendable, Equatable {
     package static func load(_ path: String) throws -> AccessKeys? {
         guard let data = try PrivateFile.read(path) else { return nil }
         do { return try JSONDecoder().decode(AccessKeys.self, from: data) } catch {
-            throw ControlError(
-                "\(path) is damaged", remedy: "restore it from a backup, or remove it to generate new keys")
+            throw ControlError("\(path) is damaged", remedy: "restore it from a host or a backup")
         }
     }
 

@@ -173,17 +173,16 @@ extension Backups {
         return points
     }
 
-    /// The master keys that seal anything that exists or can be restored.
-    func masterKeysInUse() throws -> Set<String> {
+    /// The data keys of everything that exists or can be restored.
+    func keysInUse() throws -> [WrappedKey] {
         // The order matters: a cluster's backups are in the object store before the cluster is forgotten.
-        var found = Set(try setup.metadata.volumes().map(\.dataKey.masterKey))
-        found.formUnion(
-            try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey.masterKey))
-        found.formUnion(try readSnapshots().values.map(\.cluster.dataKey.masterKey))
+        var found = try setup.metadata.volumes().map(\.dataKey)
+        found += try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey)
+        found += try readSnapshots().values.map(\.cluster.dataKey)
         // Only snapshots remain of these volumes.
         let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= ExpiryClock.now }.map(\.id)
         for volume in try catalog.volumes() where !over.contains(volume) {
-            if let note = try catalog.note(of: volume) { found.insert(note.dataKey.masterKey) }
+            if let note = try catalog.note(of: volume) { found.append(note.dataKey) }
         }
         return found
     }

@@ -40,9 +40,7 @@ extension Supervisor {
                 logger.warning("deleting all but the newest backups: the clusters need the disk space")
                 next = .now
             }
-            // A supervisor that reaches no majority may have a successor, whose backups these are by now.
-            let isInCharge =
-                !Succession.isEnough(hosts.count - 1) || Succession.isEnough(hosts.values.count { $0.contact != nil })
+            // A successor's backups must be left alone.
             if ContinuousClock.now >= next, isInCharge || isInTheWay {
                 let isTidy = backups.tidy(onlyNewest: isInTheWay)
                 // An unreachable object store may hold backups that still need these keys.

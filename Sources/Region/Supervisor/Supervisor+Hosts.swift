@@ -94,6 +94,11 @@ extension Supervisor {
 
     // MARK: - Other supervisors
 
+    /// False if this supervisor reaches no majority of zones, and so may have a successor.
+    var isInCharge: Bool {
+        !Succession.isEnough(hosts.count - 1) || Succession.isEnough(hosts.values.count { $0.contact != nil })
+    }
+
     /// Listens on this zone's host port for the life of the process, so that two supervisors that can reach only each
     /// other still learn which one is current.
     func answerRivals() throws {

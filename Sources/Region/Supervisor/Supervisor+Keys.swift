@@ -17,16 +17,25 @@ extension Supervisor {
     func watchKeys() {
         while !isEnding {
             do {
-                for key in try setup.keyring.rotateDue() {
-                    logger.notice(
-                        "a master key was rotated: back up the key ring again",
-                        metadata: ["key": "\(key)", "file": "\(directory.keyring)"])
-                }
                 // Also finishes a rotation that was interrupted at this point.
                 try rewrapKeys()
+                try rotateDueKeys()
             } catch { logger.error("cannot rotate the master keys", metadata: ["error": "\(error)"]) }
             sleep(Self.pauseSeconds)
         }
+    }
+
+    private func rotateDueKeys() throws {
+        let rotated = try setup.keyring.rotateDue { due in
+            // In a region that recovers a lost one, only the backups can show that the key ring is an old copy.
+            try checkNewKey(beside: backups.keysInUse().filter { due.contains($0.masterKey) })
+        }
+        for key in rotated {
+            logger.notice(
+                "a master key was rotated: back up the key ring again",
+                metadata: ["key": "\(key)", "file": "\(directory.keyring)"])
+        }
+        if !rotated.isEmpty { try rewrapKeys() }
     }
 
     func rewrapKeys() throws {
@@ -34,7 +43,25 @@ extension Supervisor {
         if try commandLock.withLock({ _ in try setup.rewrapKeys() }) { try setup.saveRoles() }
     }
 
+    /// Refuses to make a key or a version that could not be kept.
+    /// - Parameter others: secrets that count besides those in the metadata
+    func checkNewKey(beside others: [WrappedKey] = []) throws {
+        // The successor's key ring would replace this one.
+        guard isInCharge else {
+            throw KeyRefusal(.wrongState, "no key can be made while the region's other machines are unreachable")
+        }
+        // There would be two keys of one version number, and no key ring could hold both.
+        let used = try setup.metadata.volumes().map(\.dataKey) + setup.metadata.clusters().map(\.password) + others
+        guard let key = used.first(where: setup.keyring.predates) else { return }
+        throw KeyRefusal(
+            .wrongState, "the key ring lacks version \(key.version) of \(key.masterKey): restore its newest copy")
+    }
+
     func answer(_ command: KeyCommand) throws -> KeyAnswer {
+        switch command {
+        case .create, .rotate: try checkNewKey()
+        case .change, .describe, .use, .setAlias, .removeAlias, .seal, .open: break
+        }
         let answer = try setup.keyring.answer(command)
         switch command {
         case .rotate:
@@ -56,7 +83,7 @@ extension Supervisor {
         let expired = setup.keyring.expired(at: Date(microseconds: ExpiryClock.now))
         guard !expired.isEmpty else { return }
         do {
-            let gone = try expired.subtracting(backups.masterKeysInUse())
+            let gone = try expired.subtracting(backups.keysInUse().map(\.masterKey))
             guard !gone.isEmpty else { return }
             try setup.keyring.remove(gone)
             logger.notice("permanently deleted master keys", metadata: ["keys": "\(gone.sorted())"])

@@ -28,6 +28,7 @@ extension Supervisor {
                     guard emit($0) else { throw RegionError("the client has disconnected", remedy: "try again") }
                 }.note
         case .rotateKeys:
+            try checkNewKey()
             let version = try setup.keyring.rotate()
             try rewrapKeys()
             reply.note = """

@@ -127,9 +127,16 @@ struct ControlRole: ParsableCommand {
     /// Loads the keys, creating them on first start, and updates them with the API's current endpoint.
     private static func keys(_ configuration: ControlConfiguration) throws -> AccessKeys {
         let endpoint = "http://\(configuration.host):\(configuration.port)"
-        var keys =
-            try AccessKeys.load(configuration.accessKeys)
-            ?? AccessKeys.make(endpoint: endpoint, region: configuration.region)
+        let known = try AccessKeys.load(configuration.accessKeys)
+        // New keys would open none of the state's secrets, and would replace the hosts' copies of the old ones.
+        if known == nil, FileManager.default.fileExists(atPath: configuration.store) {
+            throw RegionError(
+                "\(configuration.accessKeys) is missing",
+                remedy:
+                    "restore it from a host or a backup; or give up the API's users, secrets and settings by moving "
+                    + "\(configuration.store) away")
+        }
+        var keys = known ?? AccessKeys.make(endpoint: endpoint, region: configuration.region)
         keys.endpoint = endpoint
         keys.networkEndpoint = configuration.network.map { "https://\($0.host):\(configuration.port)" }
         try ConfigurationFile.save(keys, to: configuration.accessKeys)
