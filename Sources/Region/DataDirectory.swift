@@ -30,6 +30,7 @@ internal import Keyring
 ///
 /// The directory itself is 0711: an engine's account passes through to its instance and can list nothing.
 package struct DataDirectory: Sendable {
+    /// To be raised with any change that an older version would take for damage, such as a new kind of journal entry.
     package static let format = 1
 
     /// Characters that the dynamic loader or an engine's configuration would not treat as part of a path.
@@ -109,10 +110,11 @@ package struct DataDirectory: Sendable {
         return size > 0
     }
 
-    /// Refuses a directory that a newer program wrote, and notes the format in a new one.
+    /// Refuses a directory that a newer program wrote, and notes the format in any other.
     package func checkFormat() throws {
         let file = "\(path)/format"
-        if PrivateFile.isAbsent(file) { return try PrivateFile.write(Data("\(Self.format)\n".utf8), to: file) }
+        func note() throws { try PrivateFile.write(Data("\(Self.format)\n".utf8), to: file) }
+        if PrivateFile.isAbsent(file) { return try note() }
         guard let data = FileManager.default.contents(atPath: file) else {
             throw RegionError("cannot read \(file)", remedy: "run as the owner of \(path)")
         }
@@ -126,6 +128,7 @@ package struct DataDirectory: Sendable {
                 "\(path) has format \(found), but this version supports \(Self.format) and older",
                 remedy: "use the newer borealis that wrote it")
         }
+        if found < Self.format { try note() }
     }
 
     /// Creates the directory itself. An existing directory may be unrelated, so nothing is changed, not even its mode,

@@ -94,7 +94,8 @@ package final class AdminServer: Sendable {
                 }
                 last.ok = last.ok ?? true
             } catch let error as DecodingError {
-                last = AdminReply(ok: false, error: "cannot parse the request: \(error.readable)")
+                let remedy = "use the same borealis version for all processes and machines"
+                last = AdminReply(ok: false, error: "cannot parse the request: \(error.readable) (\(remedy))")
             } catch {
                 last = AdminReply(ok: false, error: "\(error)")
             }
