@@ -62,6 +62,9 @@ package struct GlobalClusterRecord: StateRecord {
     /// A tombstone, which keeps regions that missed the deletion from resurrecting the global cluster.
     package var isDeleted = false
 
+    /// Whether a report concerns the present history. Older versions name no `lossTerm`, and are believed.
+    func isCurrent(lossTerm reported: Int?) -> Bool { reported == nil || reported == lossTerm }
+
     package func isNewer(than other: GlobalClusterRecord) -> Bool {
         term != other.term ? term > other.term : revision > other.revision
     }

@@ -246,7 +246,7 @@ package actor RegionLink {
     /// does not count: it may have discarded its own copy since.
     func source(of global: GlobalClusterRecord) -> GlobalSource? {
         guard let (region, source) = sources[global.id], region == global.primary else { return nil }
-        return source.lossTerm ?? global.lossTerm == global.lossTerm ? source : nil
+        return global.isCurrent(lossTerm: source.lossTerm) ? source : nil
     }
 
     func note(_ progress: RegionMessage.Progress?, of global: String) { self.progress[global] = progress }
@@ -254,7 +254,7 @@ package actor RegionLink {
     /// What the member in another region has reported recently.
     func progress(of global: GlobalClusterRecord, in region: String) -> RegionMessage.Progress? {
         guard let heard = followers[region], heard.at.duration(to: .now) < Self.silenceMax,
-            let progress = heard.progress[global.id], progress.counts(for: global)
+            let progress = heard.progress[global.id], global.isCurrent(lossTerm: progress.lossTerm)
         else { return nil }
         return progress
     }
@@ -270,7 +270,8 @@ extension DesiredState {
             let before = global
             global.members[index].address = address
             global.members[index].isConnected =
-                progress[global.id].map { $0.counts(for: global) && $0.lagMilliseconds != nil } ?? false
+                progress[global.id].map { global.isCurrent(lossTerm: $0.lossTerm) && $0.lagMilliseconds != nil }
+                ?? false
             guard global != before else { continue }
             global.revision += 1
             globalClusters[global.id] = global

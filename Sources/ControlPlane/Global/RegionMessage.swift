@@ -16,8 +16,6 @@ struct RegionMessage: Codable, Sendable {
         var lagMilliseconds: Int?
         /// The `lossTerm` of the history that the member follows. Nil from an older version.
         var lossTerm: Int?
-
-        func counts(for global: GlobalClusterRecord) -> Bool { lossTerm ?? global.lossTerm == global.lossTerm }
     }
 
     /// What the receiver is asked to decide.
