@@ -119,10 +119,11 @@ package final class HostLine: Sendable {
 
 extension RegionError {
     static func isBehind(_ host: HostRecord) -> RegionError {
-        RegionError(
+        let role = RegionSetup.storageRole(ofZone: host.zone)
+        return RegionError(
             "the host of zone \(host.zone) has newer metadata than this machine",
             remedy:
                 "run `borealis down`, delete storage/*/metadata.sqlite here, and replace metadata.sqlite and the key "
-                + "ring with that host's storage/storage-\(host.zone)/metadata.sqlite and keys/keyring.json")
+                + "ring with that host's storage/\(role)/metadata.sqlite and keys/keyring.json")
     }
 }
