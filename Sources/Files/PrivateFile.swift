@@ -50,6 +50,12 @@ package enum PrivateFile {
         access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR)
     }
 
+    /// Gives a file a second name in its directory, durably.
+    package static func link(_ path: String, as other: String) throws {
+        guard Glibc.link(path, other) == 0 else { throw FileError("create", other) }
+        try Directory.sync((other as NSString).deletingLastPathComponent)
+    }
+
     /// Runs a read-modify-write of `path` under a lock that excludes other processes.
     package static func withLock<Result>(_ path: String, _ body: () throws -> Result) throws -> Result {
         let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)

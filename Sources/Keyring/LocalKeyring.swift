@@ -86,9 +86,9 @@ package final class LocalKeyring: KeyProvider {
         keys.withLock { $0.key(key.masterKey)?.current ?? .max < key.version }
     }
 
-    /// Whether replacing the file at `path` with `content` would lose a key that is not due for deletion.
-    package static func wouldLoseKeys(replacing path: String, with content: Data) -> Bool {
-        guard var old = FileManager.default.contents(atPath: path).flatMap(decode) else { return false }
+    /// Whether replacing a file with `content` would lose a key that is not due for deletion. A damaged one may.
+    package static func wouldLoseKeys(replacing file: Data, with content: Data) -> Bool {
+        guard var old = decode(file) else { return file != content }
         old.remove(old.expired(now: now), now: now)
         return decode(content)?.hasAll(of: old) != true
     }

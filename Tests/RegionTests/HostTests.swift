@@ -110,6 +110,29 @@ import Testing
         #expect(names.map { FileManager.default.contents(atPath: "\(directory.path)/keys/\($0)") } == [old, new])
     }
 
+    @Test(arguments: [false, true])
+    func `a host keeps a key ring that is damaged or unreadable`(isReadable: Bool) throws {
+        let files = FileManager.default
+        let directory = DataDirectory(path: files.temporaryDirectory.path + "/parcel-\(UUID())")
+        defer { try? files.removeItem(atPath: directory.path) }
+        try directory.prepare()
+        let source = "\(directory.path)/source.json"
+        _ = try LocalKeyring(path: source, create: true)
+        let ring = try #require(files.contents(atPath: source))
+        if isReadable {
+            try ring.dropLast(2).write(to: URL(fileURLWithPath: directory.keyring))
+        } else {
+            // Not even root can read a link to itself.
+            try files.createSymbolicLink(atPath: directory.keyring, withDestinationPath: directory.keyring)
+        }
+        let stamp = Parcel.Stamp(start: .none, number: 1)
+        try ParcelReceiver(directory, logger: Logger(label: "test"))
+            .unpack(Parcel(directory: "/a", stamp: stamp, files: ["keys/keyring.json": ring]))
+        #expect(files.contents(atPath: directory.keyring) == ring)
+        let names = try files.contentsOfDirectory(atPath: "\(directory.path)/keys")
+        #expect(names.filter { $0.hasPrefix("keyring.json.displaced-") }.count == 1)
+    }
+
     // MARK: - Authentication
 
     private final class Heard: Sendable { let roles = Mutex<[String?]>([]) }

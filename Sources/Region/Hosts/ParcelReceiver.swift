@@ -62,12 +62,18 @@ package final class ParcelReceiver: Sendable {
 
     /// The supervisor's key ring may be an old copy, or a successor's that never heard of this machine's newest keys.
     private func saveKeys(lackingIn content: Data) throws {
-        guard LocalKeyring.wouldLoseKeys(replacing: directory.keyring, with: content),
-            let old = try PrivateFile.read(directory.keyring)
-        else { return }
         let path = "\(directory.keyring).displaced-\(Date().microseconds)"
-        try PrivateFile.write(old, to: path)
+        do {
+            guard let old = try PrivateFile.read(directory.keyring),
+                LocalKeyring.wouldLoseKeys(replacing: old, with: content)
+            else { return }
+        } catch {
+            // A shortage says nothing about the file.
+            if let failure = error as? FileError, [EMFILE, ENFILE, ENOMEM].contains(failure.errno) { throw error }
+        }
+        // A link also keeps what cannot be read, and the file stays in place until it is replaced.
+        try PrivateFile.link(directory.keyring, as: path)
         logger.error(
-            "the supervisor's key ring lacks keys of this host's, which is kept", metadata: ["file": "\(path)"])
+            "the supervisor's key ring may lack keys of this host's, which is kept", metadata: ["file": "\(path)"])
     }
 }
