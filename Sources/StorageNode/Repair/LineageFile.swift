@@ -18,8 +18,8 @@ struct LineageFile: Equatable {
     var rolledBack: Set<NodeID> = []
 
     /// Nil if the file is missing or damaged. The directory then starts a new lineage, of which no peer knows anything.
-    static func read(from path: String) throws(StorageFailure) -> LineageFile? {
-        let content = try patiently(patching: .all) { patching throws(StorageFailure) in
+    static func read(from path: String, patching: Patching) throws(StorageFailure) -> LineageFile? {
+        let content = try patiently(patching: patching) { patching throws(StorageFailure) in
             try readFresh(path, count: .max, patching: patching)
         }
         guard var bytes = content, bytes.readLittle() == magic,

@@ -18,17 +18,18 @@ extension StorageHost {
         if let disk = state.withLock({ $0.disks[node] }), !disk.hasRecovered { return }
         let directory = nodeDirectory(node)
         let disk = WatchedDisk(timeoutSeconds: configuration.diskTimeoutSeconds) { [weak self] in
-            self?.noteTimeout(of: node, in: directory)
+            self?.noteFailure(of: node, .timeout(in: directory))
         }
         let journal = deviceNumber(of: configuration.directory)
         let isShared = disk.perform { deviceNumber(of: directory) ?? journal == journal } ?? false
         state.withLock { $0.disks[node] = isShared ? nil : disk }
     }
 
-    private func noteTimeout(of node: NodeID, in directory: String) {
+    /// Takes a node out, unless it has failed already or is gone.
+    func noteFailure(of node: NodeID, _ failure: StorageFailure) {
         state.withLock { state in
             guard state.nodes.contains(node), state.failed[node] == nil else { return }
-            takeOut(node, .timeout(in: directory), in: &state)
+            takeOut(node, failure, in: &state)
         }
         layering.signal()
     }

@@ -60,7 +60,10 @@ extension StorageHost {
         watchDisk(of: node)
         guard isUsable(node) else { return }
         do {
+            // The disk has just taken a write, so a block that still cannot be read is lost.
+            try checkLineage(of: node, patching: .all)
             try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
+            leaveLineage(with: node)
             // Its segments may have failed to open.
             guard state.withLock({ $0.isReady(node) }) else { return }
             logger.notice("the node's disk has recovered", metadata: ["node": "\(node)"])

@@ -25,27 +25,49 @@ extension StorageHost {
 
     /// Reads the lineage. Must precede the journal's replay, which skips nodes that are out.
     func loadLineage() throws {
-        guard let file = try LineageFile.read(from: lineagePath) else { return }
+        guard let file = try LineageFile.read(from: lineagePath, patching: .all) else { return }
         // The last process may have died between the file's rename and this sync.
         try Directory.sync(configuration.directory)
         lineageFile.withLock { $0 = file }
-        let later = state.withLock { $0.directories }.filter { node, directory in
-            let seen = disk(of: node).perform { try? LineageFile.read(from: "\(directory)/lineage") } ?? nil
-            return seen.map { file.lineage.isRolledBack(accordingTo: $0.lineage) } ?? false
+        state.withLock { state in
+            state.rolledBack = file.rolledBack
+            state.unchecked = configuration.nodeDirectories.mapValues { _ in file.lineage }
         }
-        state.withLock { $0.rolledBack = file.rolledBack.union(later.keys) }
-        guard !later.isEmpty else { return }
-        logger.critical("nodes have later layers than the journal, and are offline", metadata: ["nodes": "\(later)"])
-        // In memory even if it cannot be saved, so that no later generation is saved without it.
-        lineageFile.withLock { $0.rolledBack.formUnion(later.keys) }
+        for node in nodes {
+            do { try checkLineage(of: node, patching: .never) } catch { noteFailure(of: node, error) }
+        }
     }
 
-    /// Leaves the generation of this start in the directories of nodes that have their own.
-    private func tellNodeDirectories() {
-        let file = lineageFile.withLock { $0 }
-        for (node, directory) in state.withLock({ $0.directories }) where !file.rolledBack.contains(node) {
-            _ = disk(of: node).perform { try? file.write(to: "\(directory)/lineage") }
+    /// Keeps a node out for good if its own directory has seen a later generation than this process started with.
+    /// Call while the node has no segments in memory.
+    func checkLineage(of node: NodeID, patching: Patching) throws(StorageFailure) {
+        guard let start = state.withLock({ $0.unchecked[node] }) else { return }
+        let path = "\(nodeDirectory(node))/lineage"
+        let read = disk(of: node).perform {
+            Result { () throws(StorageFailure) in try LineageFile.read(from: path, patching: patching) }
         }
+        guard let read else { throw StorageFailure.timeout(in: path) }
+        guard let seen = try read.get(), start.isRolledBack(accordingTo: seen.lineage) else { return }
+        state.withLock { _ = $0.rolledBack.insert(node) }
+        logger.critical("a node has later layers than the journal, and is offline", metadata: ["node": "\(node)"])
+        guard !update({ _ = $0.rolledBack.insert(node) }) else { return }
+        // In memory even if it cannot be saved, so that no later generation is saved without it.
+        lineageFile.withLock { _ = $0.rolledBack.insert(node) }
+    }
+
+    /// Leaves the current generation in a node's own directory. A failed node's may still hold a later one, unread.
+    func leaveLineage(with node: NodeID) {
+        guard let directory = configuration.nodeDirectories[node] else { return }
+        let isSound = state.withLock { state -> Bool in
+            guard state.failed[node] == nil, !state.rolledBack.contains(node) else { return false }
+            state.unchecked[node] = nil
+            return true
+        }
+        guard isSound else { return }
+        let file = lineageFile.withLock { $0 }
+        let written = disk(of: node).perform { Result { try file.write(to: "\(directory)/lineage") } }
+        guard case .failure(let error)? = written, let failure = error as? FileError else { return }
+        noteFailure(of: node, StorageFailure(file: failure))
     }
 
     /// Whether the peers have had their chance to say that this directory is an older copy. Waits long enough for a
@@ -57,7 +79,8 @@ extension StorageHost {
         guard links.count > 0 else {
             isWitnessed.open()
             advance(since: &journaled)
-            return tellNodeDirectories()
+            for node in nodes { leaveLineage(with: node) }
+            return
         }
         // No limit, because a process is no quorum on its own. Had it advanced alone, an older copy could catch up with
         // the generation that exposes it.
@@ -74,7 +97,7 @@ extension StorageHost {
             askPeers { $0.values.count { $0 >= generation } >= present }
         }
         isWitnessed.open()
-        tellNodeDirectories()
+        for node in nodes { leaveLineage(with: node) }
         while !isStopping.load(ordering: .acquiring) {
             rest(milliseconds: configuration.generationMilliseconds)
             advance(since: &journaled)

@@ -15,17 +15,25 @@ import VolumeModel
 @Suite final class LineageTests {
     private let directory = FileManager.default.temporaryDirectory.path + "/lineage-\(UUID().uuidString)"
     private var file: URL { URL(fileURLWithPath: "\(directory)/lineage") }
+    /// The copy in the node's own directory.
+    private var witness: String { "\(directory)/own/lineage" }
     private var peer = Lineage(owner: 1, generations: [1: 5])
 
     deinit { try? FileManager.default.removeItem(atPath: directory) }
 
-    private func withHost(_ body: (StorageHost) throws -> Void) throws {
-        let peers = ["a1", "b1"].map { PeerAddress(nodes: [NodeID($0)!], host: "127.0.0.1", port: 1) }
+    /// - Parameter isAlone: the node has its own directory, which is the only witness
+    private func withHost(isAlone: Bool = false, _ body: (StorageHost) throws -> Void) throws {
+        let names = isAlone ? ["a1"] : ["a1", "b1"]
+        let peers = names.map { PeerAddress(nodes: [NodeID($0)!], host: "127.0.0.1", port: 1) }
         var configuration = StorageHostConfiguration(
             directory: directory, nodes: peers[0].nodes, peers: PeerDirectory(peers), listenHost: "127.0.0.1",
             listenPort: 0, security: .plain)
         configuration.journalFileBytes = 1 << 20
         configuration.generationMilliseconds = 10
+        if isAlone {
+            try FileManager.default.createDirectory(atPath: "\(directory)/own", withIntermediateDirectories: true)
+            configuration.nodeDirectories = [HostFixture.a1: "\(directory)/own"]
+        }
         let keys = FixedVolumeKey(SymmetricKey(size: .bits256))
         let host = try StorageHost(configuration, keys: keys, logger: Logger(label: "test"))
         try host.start()
@@ -79,6 +87,33 @@ import VolumeModel
         try withHost { host in
             try exchange(with: host)
             #expect(host.status().map(\.state) == [.up])
+        }
+    }
+
+    @Test func `a node whose copy cannot be read is out, and is judged once it can`() throws {
+        try withHost(isAlone: true) { _ in }
+        let copy = try Data(contentsOf: file)
+        try withHost(isAlone: true) { _ in }
+        try copy.write(to: file)
+        try FileManager.default.moveItem(atPath: witness, toPath: witness + ".away")
+        // Not even root can read a link to itself.
+        try FileManager.default.createSymbolicLink(atPath: witness, withDestinationPath: witness)
+        try withHost(isAlone: true) { host in
+            try #require(host.status().map(\.state) == [.failed])
+            // This run has counted up to the generation of the node's copy.
+            try until { try Data(contentsOf: file) != copy }
+            try #require(rename(witness + ".away", witness) == 0)
+            try until { host.status()[0].reason?.contains("older copy") == true }
+        }
+        try withHost(isAlone: true) { #expect($0.status().map(\.state) == [.failed]) }
+    }
+
+    @Test func `a node whose copy cannot be written is out until it can`() throws {
+        try FileManager.default.createDirectory(atPath: witness, withIntermediateDirectories: true)
+        try withHost(isAlone: true) { host in
+            try until { host.status()[0].state == .failed }
+            try FileManager.default.removeItem(atPath: witness)
+            try until { host.status()[0].state == .up && FileManager.default.fileExists(atPath: witness) }
         }
     }
 
