@@ -65,6 +65,20 @@ def test_an_unresponsive_member_blocks_nothing(etcd):
             assert [alarm["AlarmName"] for alarm in api.client("cloudwatch").describe_alarms()["MetricAlarms"]] == [name]
 
 
+@pytest.mark.long
+def test_lost_access_keys_are_not_replaced_silently(etcd):
+    with running("--no-demo", "--state", f"{etcd}/lost") as api:
+        api.wait_answers()
+        path = api.region.directory / "keys/access.json"
+        path.rename(path.with_suffix(".away"))
+        kill(api.region.process("control"))
+        until("the reason is given", lambda: any(
+            "access.json is missing" in (process.get("reason") or "") for process in api.region.status()["processes"]))
+        assert not path.exists()
+        path.with_suffix(".away").rename(path)
+        api.wait_answers()
+
+
 def test_the_state_store_cannot_be_changed(etcd_api):
     with pytest.raises(Failed) as error:
         etcd_api.region.command("up", "--state", "sqlite", "--data", etcd_api.region.directory)

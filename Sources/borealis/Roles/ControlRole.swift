@@ -128,13 +128,16 @@ struct ControlRole: ParsableCommand {
     private static func keys(_ configuration: ControlConfiguration) throws -> AccessKeys {
         let endpoint = "http://\(configuration.host):\(configuration.port)"
         let known = try AccessKeys.load(configuration.accessKeys)
+        // etcd may be unreachable now. The metrics, which are opened after it, show that it has been used.
+        let isLocal = EtcdAddress(configuration.store) == nil
+        let trace = isLocal ? configuration.store : configuration.metrics
         // New keys would open none of the state's secrets, and would replace the hosts' copies of the old ones.
-        if known == nil, FileManager.default.fileExists(atPath: configuration.store) {
+        if known == nil, FileManager.default.fileExists(atPath: trace) {
             throw RegionError(
                 "\(configuration.accessKeys) is missing",
                 remedy:
                     "restore it from a host or a backup; or give up the API's users, secrets and settings by moving "
-                    + "\(configuration.store) away")
+                    + "\(trace) away\(isLocal ? "" : " and deleting the region's keys in etcd")")
         }
         var keys = known ?? AccessKeys.make(endpoint: endpoint, region: configuration.region)
         keys.endpoint = endpoint
