@@ -26,6 +26,7 @@ package final class Journal {
     /// The size of one file, bytes.
     package static let fileBytes = 64 << 20
     private static let headerBytes = 4096
+    private static let version: UInt32 = 1
     /// The next checkpoint is due after appending this multiple of the last one's length, or filling this many files.
     private static let checkpointPause = (lengths: UInt64(8), files: UInt64(4))
 
@@ -94,16 +95,34 @@ package final class Journal {
     /// Hands every sound entry to `body`, oldest file first. Damage in the middle of a file is skipped; what it held is
     /// missing from the chain and comes back by gossip. Torn entries of the last append are erased, since a later
     /// append would make them look flushed.
+    ///
+    /// - Throws: also if a file has a newer format, whose entries must not pass for damage
     package func replay(_ body: (JournalEntry) -> Void) throws(StorageFailure) -> ReplayReport {
         older = []
         var report = ReplayReport()
         for file in try found {
             let content = try readFile(file.path)
-            older.append((file.sequence, Self.scan(content, of: file, into: &report, body)))
+            try Self.checkVersion(content, of: file)
+            let ends = try Self.scan(content, of: file, into: &report, body)
+            older.append((file.sequence, ends))
             sequence = max(sequence, file.sequence)
         }
         for entry in report.torn { try erase(entry) }
         return report
+    }
+
+    /// A header that is lost, or left from a recycled file's earlier use, says nothing.
+    private static func checkVersion(_ content: ByteBuffer, of file: Extent) throws(StorageFailure) {
+        guard
+            let (magic, found, sequence) = content.getMultipleIntegers(
+                at: 0, endianness: .little, as: (UInt32, UInt32, UInt64).self),
+            magic == JournalEntry.magic, sequence == file.sequence, found > version
+        else { return }
+        throw unsupported("journal format \(found)", in: file)
+    }
+
+    private static func unsupported(_ what: String, in file: Extent) -> StorageFailure {
+        StorageFailure("read \(what), which needs the borealis that wrote it", path: file.path, errno: EOPNOTSUPP)
     }
 
     private func erase(_ entry: DamagedEntry) throws(StorageFailure) {
@@ -122,15 +141,15 @@ package final class Journal {
         _ file: Extent, into report: inout ReplayReport, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
         guard let content = try readFresh(file.path, count: file.bytes, patching: .few) else { return }
-        _ = scan(content, of: file, into: &report, body)
+        _ = try scan(content, of: file, into: &report, body)
     }
 
     /// - Returns: for each segment with batches in the file, the highest end of one
     private static func scan(
         _ content: ByteBuffer, of file: Extent, into report: inout ReplayReport, _ body: (JournalEntry) -> Void
-    ) -> [SegmentID: LSN] {
+    ) throws(StorageFailure) -> [SegmentID: LSN] {
         var ends: [SegmentID: LSN] = [:]
-        walk(content, sequence: file.sequence) { parsed, at in
+        try walk(content, of: file) { parsed, at in
             switch parsed {
             case .entry(let entry, let append, _):
                 report.entries += 1
@@ -144,24 +163,27 @@ package final class Journal {
                 ends[segment, default: .zero].raise(to: header.end)
                 report.torn.append(
                     DamagedEntry(segment: segment, header: header, append: append, path: file.path, offset: at))
-            case .nothing: break
+            case .unknown, .nothing: break
             }
         }
         return ends
     }
 
     /// Visits each entry of a file, sound or damaged, with its offset.
-    private static func walk(_ content: ByteBuffer, sequence: UInt64, _ visit: (JournalEntry.Parsed, Int) -> Void) {
+    private static func walk(
+        _ content: ByteBuffer, of file: Extent, _ visit: (JournalEntry.Parsed, Int) -> Void
+    ) throws(StorageFailure) {
         var at = headerBytes
         var last = at
         while at + JournalEntry.frontBytes <= content.writerIndex {
-            let parsed = JournalEntry.parse(content, at: at, sequence: sequence)
+            let parsed = JournalEntry.parse(content, at: at, sequence: file.sequence)
             visit(parsed, at)
             switch parsed {
             case .entry(_, _, let next):
                 at = next
                 last = next
             case .damaged(_, _, _, let next): at = next
+            case .unknown(let kind): throw unsupported("a journal entry of kind \(kind)", in: file)
             case .nothing:
                 // A torn tail, or damage with sound entries after it: look for the next entry, but not past a
                 // stretch that no entry could bridge.
@@ -223,7 +245,7 @@ package final class Journal {
         current = file
         offset = 0
         var header = ByteBuffer()
-        header.writeMultipleIntegers(JournalEntry.magic, UInt32(1), next, endianness: .little)
+        header.writeMultipleIntegers(JournalEntry.magic, Self.version, next, endianness: .little)
         header.writeRepeatingByte(0, count: Self.headerBytes - header.readableBytes)
         let failure = write(checkpoint ?? [], after: header, to: file)
         guard failure == 0 else { throw StorageFailure("start journal file \(next)", path: path, errno: failure) }
@@ -387,12 +409,12 @@ package final class Journal {
         _ extent: Extent, patching: Patching = .all, includesDamaged: Bool = false, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
         guard let content = try readFresh(extent.path, count: extent.bytes, patching: patching) else { return }
-        walk(content, sequence: extent.sequence) { parsed, _ in
+        try walk(content, of: extent) { parsed, _ in
             switch parsed {
             case .entry(let entry, _, _): body(entry)
             case .damaged(let segment, let header, _, _):
                 if includesDamaged { body(JournalEntry(segment: segment, record: .batch(header, vdl: .zero))) }
-            case .nothing: break
+            case .unknown, .nothing: break
             }
         }
     }

@@ -112,6 +112,8 @@ package struct JournalEntry: Sendable {
         case entry(JournalEntry, append: UInt8, next: Int)
         /// The front is sound but the payload is not: this batch is lost here; the scan goes on at `next`.
         case damaged(SegmentID, BatchHeader, append: UInt8, next: Int)
+        /// The front is sound, but is not one that this version writes.
+        case unknown(kind: UInt8)
         /// No entry of this sequence starts here.
         case nothing
     }
@@ -133,7 +135,7 @@ package struct JournalEntry: Sendable {
         let next = end.roundedUp(toMultipleOf: alignment)
         var body = front
         body.moveReaderIndex(forwardBy: frontBytes)
-        guard let record = Durable(kind: kind, readingFrom: &body) else { return .nothing }
+        guard let record = Durable(kind: kind, readingFrom: &body) else { return .unknown(kind: kind) }
         guard case .batch(let header, _) = record else {
             return .entry(JournalEntry(segment: segment, record: record), append: append, next: next)
         }

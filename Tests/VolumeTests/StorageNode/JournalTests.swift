@@ -70,6 +70,26 @@ import VolumeModel
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a newer format or an unknown kind of entry is refused`(isKind: Bool) throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            try journal.rotate(checkpoint: [])
+            try journal.append([Self.entry(1)])
+            let url = URL(fileURLWithPath: directory + "/journal-0000000000000001")
+            var bytes = ByteBuffer(bytes: try Data(contentsOf: url))
+            let entry = 4096
+            bytes.setInteger(UInt8(9), at: isKind ? entry + 38 : 4)
+            let length = try #require(bytes.getInteger(at: entry + 16, endianness: .little, as: UInt32.self))
+            let front = try #require(bytes.getSlice(at: entry + 8, length: Int(length) - 8))
+            bytes.setInteger(front.checksum, at: entry + 4, endianness: .little)
+            try Data(bytes.readableBytesView).write(to: url)
+            let failure = #expect(throws: StorageFailure.self) { _ = try Self.read(journal) }
+            let expected = isKind ? "kind 9" : "format 9"
+            #expect(failure?.action.contains(expected) == true)
+        }
+    }
+
     @Test func `a file that cannot be synced is not replayed`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
