@@ -4,6 +4,9 @@ internal import Glibc
 
 /// What Foundation cannot do with directories: make them durable, and tell a disk error from the end of a listing.
 package enum Directory {
+    /// What a new ext4 file system has in its root.
+    package static let recoveredFiles = "lost+found"
+
     /// Creates a directory durably, unless it exists. Its parent must exist.
     package static func make(_ path: String, mode: UInt32 = 0o700) throws(FileError) {
         guard mkdir(path, mode) == 0 else {

@@ -36,9 +36,6 @@ package struct DataDirectory: Sendable {
     /// Characters that the dynamic loader or an engine's configuration would not treat as part of a path.
     private static let special = #":,#$\'""#
 
-    /// What a new ext4 file system has in its root.
-    private static let recoveredFiles = "lost+found"
-
     package let path: String
 
     package init(path: String) { self.path = path }
@@ -144,7 +141,7 @@ package struct DataDirectory: Sendable {
             guard let names = try? Directory.names(in: path) else {
                 throw RegionError("cannot list \(path)", remedy: "give --data a directory that this account owns")
             }
-            guard names.allSatisfy({ $0 == Self.recoveredFiles || isOfFirstStart($0) }) else {
+            guard names.allSatisfy({ $0 == Directory.recoveredFiles || isOfFirstStart($0) }) else {
                 throw RegionError("\(path) holds other files", remedy: "give --data an empty or a new directory")
             }
         }
@@ -177,7 +174,8 @@ package struct DataDirectory: Sendable {
     /// Requires a user-supplied directory to be empty or absent, since existing files would be mistaken for ours. Call
     /// this before `make`, which changes the mode.
     static func checkUnused(_ path: String) throws {
-        guard (try? Directory.namesIfPresent(in: path))?.isEmpty == true else {
+        guard let names = try? Directory.namesIfPresent(in: path), names.allSatisfy({ $0 == Directory.recoveredFiles })
+        else {
             throw RegionError("\(path) is not an empty directory", remedy: "give --directory an empty or a new one")
         }
     }

@@ -243,6 +243,7 @@ def test_a_mount_refuses_a_path_that_its_engine_cannot_use(region, name, says):
 def test_a_mount_accepts_a_private_directory(region):
     path = region.directory.parent / "private"
     path.mkdir(mode=0o700)
+    (path / "lost+found").mkdir()  # as on a disk of its own
     with region.opened(arguments=["--directory", path]):
         assert (path / "volume").exists()
 

@@ -200,7 +200,7 @@ package final class MetadataCopies: Sendable {
 
     /// The storage processes that have a directory here. Does not access the directories' content.
     private func storageRoles() throws -> [String] {
-        try Directory.namesIfPresent(in: "\(directory.path)/storage").filter { $0 != "lost+found" }
+        try Directory.namesIfPresent(in: "\(directory.path)/storage").filter { $0 != Directory.recoveredFiles }
     }
 
     /// Like `storageRoles`, but repeats the last answer after an error, so that no copy passes for written.

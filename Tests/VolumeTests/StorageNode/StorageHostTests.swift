@@ -196,6 +196,15 @@ import VolumeModel
         }
     }
 
+    @Test func `a node can be added on a new file system`() throws {
+        try Self.withHost { host, directory in
+            let recovered = "\(directory)/a2/lost+found"
+            try FileManager.default.createDirectory(atPath: recovered, withIntermediateDirectories: true)
+            try host.addNode(Self.a2, directory: nil)
+            #expect(host.nodes == [Self.a1, Self.a2])
+        }
+    }
+
     @Test func `a node whose path is not a directory fails with a reason`() throws {
         try Self.withHost { host, directory in
             try host.addNode(Self.a2, directory: nil)
