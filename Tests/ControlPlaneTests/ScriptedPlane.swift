@@ -100,6 +100,12 @@ actor ScriptedPlane: DataPlane {
         windows[cluster] = nil
     }
 
+    /// Like a backtrack from the command line, whose new volume is not filled yet.
+    func beginExchange(of cluster: String) {
+        replaceVolume(of: cluster)
+        filled.remove(cluster)
+    }
+
     func refuseFailovers() { refusesFailovers = true }
     func endUpgrades(_ outcome: UpgradeOutcome) { upgradeOutcome = outcome }
     func refuseBacktracks() { refusesBacktracks = true }
@@ -151,6 +157,7 @@ actor ScriptedPlane: DataPlane {
             }
             found.allowed = allowed[cluster.id]
             found.isFilled = filled.contains(cluster.id)
+            found.hasFormerData = !found.isFilled && volumes[cluster.id] != nil
             found.isLocked = isLocked
             found.endpoints = endpoints.values.filter { $0.cluster == cluster.id }.map {
                 ObservedCluster.Endpoint(role: .custom($0.id), host: "127.0.0.2", isListening: true)

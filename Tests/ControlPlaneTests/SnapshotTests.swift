@@ -68,6 +68,13 @@ import Testing
         #expect(state.snapshots["s"]?.status == .available)
     }
 
+    @Test func `a backtrack from the command line does not cancel a final snapshot`() async throws {
+        try await delete(["FinalDBSnapshotIdentifier": "s"])
+        await plane.beginExchange(of: "c")
+        try await fixture.reconcile(plane) { $0.clusters.isEmpty }
+        #expect(state.snapshots["s"]?.status == .available)
+    }
+
     @Test func `snapshots created or deleted outside the API are noticed`() async throws {
         try await plane.ensureSnapshot("other", of: "c")
         try await fixture.reconcile(plane) { $0.snapshots["other"] != nil }

@@ -476,6 +476,21 @@ def test_backtrack_from_a_backup(make_region, layout):
 
 
 @pytest.mark.long
+def test_a_snapshot_of_a_cluster_that_lost_its_instance_during_a_backtrack(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+    region.command("backtrack", "--cluster", "demo", "--to", moment(), "--timeout", 0)
+    until(
+        "the instance is gone",
+        lambda: region.perform("removeInstance", instance="demo-1") and not region.cluster()["instances"])
+    region.command("backup", "create", "final")
+    remove(region, "demo")
+    assert query(restore(region, "back", "--snapshot", "final"), "SELECT n FROM kept") == (1,)
+
+
+@pytest.mark.long
 def test_a_snapshot_passes_over_damaged_copies(make_region):
     region = make_region(layout="zones", arguments=["--no-api"])
     region.up()

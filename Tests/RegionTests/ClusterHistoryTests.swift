@@ -115,6 +115,19 @@ import VolumeModel
         }
     }
 
+    @Test func `the former volume can be backed up until the new one is usable`() throws {
+        try withCluster { metadata, cluster in
+            // The second exchange undoes the first, as after a failed upgrade.
+            for volume in [UInt64(2), 3] {
+                #expect(try metadata.setPaused(true, cluster: "c"))
+                #expect(try metadata.exchange(exchange(cluster(), with: volume)))
+                #expect(try metadata.backupSources().map(\.volume) == [VolumeID(1)])
+            }
+            try metadata.setState(.available, cluster: "c")
+            #expect(try metadata.backupSources().map(\.volume) == [VolumeID(3)])
+        }
+    }
+
     @Test func `a failover needs a running cluster, and ends when its target is removed`() throws {
         let text = #"{"number": 1, "from": "i", "to": "j", "reason": "", "isPlanned": true, "isComplete": false}"#
         let failover = try JSONDecoder().decode(FailoverRecord.self, from: Data(text.utf8))

@@ -69,6 +69,8 @@ package struct ClusterRecord: StateRecord {
     package var cloneGroup: String?
     /// Whether the first writer has yet to fill the volume; nil means false.
     package var isUnfilled: Bool?
+    /// As in `ObservedCluster`; nil means false.
+    package var hasFormerData: Bool?
     package var databaseName: String?
     /// Whether the database that was asked for exists.
     package var isDatabaseMade: Bool

@@ -55,7 +55,7 @@ extension Reconciler {
             let cluster = state.clusters.values.first { $0.planeID == snapshot.cluster.planeID }
             if let cluster, cluster.status == .deleting {
                 guard state.members(of: cluster.id).isEmpty else { return }
-                guard cluster.isUnfilled != true else {
+                guard cluster.isUnfilled != true || cluster.hasFormerData == true else {
                     return try await keeper.update { $0.snapshots[snapshot.id] = nil }
                 }
             }

@@ -26,6 +26,7 @@ extension Reconciler {
             }
             let isFilled = found.isFilled || found.instances.contains(where: \.isAvailable)
             record.isUnfilled = isFilled ? nil : true
+            record.hasFormerData = found.hasFormerData ? true : nil
             if isFilled { record.origin = nil }
             let isBackedUp = record.restorable?.volume == found.volume
             record.restorable?.isSuperseded = isBackedUp ? nil : true

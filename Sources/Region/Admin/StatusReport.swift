@@ -66,6 +66,8 @@ package struct StatusReport: Codable, Sendable {
         package var pauseSeconds: Int?
         /// Whether the first writer has filled the volume. Until then the cluster has no data.
         package var isFilled: Bool?
+        /// Whether its data is still on its former volume, during a backtrack or an upgrade; omitted if not.
+        package var hasFormerData: Bool?
         /// The error of the latest backup; omitted unless it failed.
         package var backupTrouble: String?
         /// Which objects of its backups the store has lost.

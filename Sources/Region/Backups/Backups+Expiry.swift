@@ -50,10 +50,11 @@ extension Backups {
         attempt { try readSnapshots() }
         if trouble == nil {
             attempt {
-                for cluster in try setup.metadata.clusters() where cluster.state == .available {
-                    attempt { try tidy(cluster, onlyNewest: onlyNewest) }
-                }
-                for former in try setup.metadata.formerVolumes() {
+                // In this order: a former volume that is no source any more can get no new backup.
+                let formers = try setup.metadata.formerVolumes()
+                let sources = try setup.metadata.backupSources()
+                for cluster in sources { attempt { try tidy(cluster, onlyNewest: onlyNewest) } }
+                for former in formers where !sources.contains(where: { $0.volume == former.id }) {
                     attempt { try tidy(former, onlyNewest: onlyNewest) }
                 }
             }

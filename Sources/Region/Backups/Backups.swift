@@ -211,7 +211,7 @@ final class Backups: Sendable {
     private func send(_ id: VolumeID, atLeast lsn: LSN, checkingIdleGroups: Bool) throws -> [RestorePoint] {
         // Either the cleanup of a deleted cluster sees this backup running, or this check sees that the cluster is
         // gone.
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.volume == id }) else {
+        guard let cluster = try setup.metadata.backupSources().first(where: { $0.volume == id }) else {
             throw RegionError("the cluster of \(id) was removed", remedy: "see `borealis backup list`")
         }
         try listing.withLock { _ in

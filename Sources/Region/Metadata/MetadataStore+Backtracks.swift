@@ -41,6 +41,16 @@ extension MetadataStore {
         return former + [own]
     }
 
+    /// A cluster as it was before a backtrack or an upgrade whose volume is not usable yet; nil if there is none.
+    func beforeExchange(_ cluster: ClusterRecord) throws -> ClusterRecord? {
+        guard cluster.state != .available, let former = try backtracks(of: cluster.id).last?.former,
+            former.since == cluster.since
+        else { return nil }
+        var before = cluster
+        (before.volume, before.state, before.majorVersion) = (former.volume, .available, former.majorVersion)
+        return before
+    }
+
     /// The pre-backtrack volumes that storage nodes still keep.
     func backtrackedVolumes() throws -> [VolumeID] {
         try database.read { db in

@@ -21,6 +21,13 @@ extension MetadataStore {
         try execute("UPDATE cluster SET backupDays = ? WHERE id = ?", [days, cluster])
     }
 
+    /// The volumes that can be backed up, each as the record that its cluster has or had on it.
+    package func backupSources() throws -> [ClusterRecord] {
+        try clusters().compactMap { cluster -> ClusterRecord? in
+            try cluster.state == .available ? cluster : beforeExchange(cluster)
+        }
+    }
+
     /// Runs in the transaction that deletes the cluster. A cluster that was never filled has no backups.
     static func retire(volumeOf cluster: String, keepingBackups days: Int, _ db: Database) throws {
         let end = Date(timeIntervalSinceNow: Double(days) * 86400)

@@ -74,7 +74,7 @@ extension Supervisor {
         let instances = answers.values.flatMap(\.instances)
         let known = try setup.metadata.instances()
         let volumes = try setup.metadata.volumes()
-        return records.map { record in
+        return try records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
             let missing = setup.engineObstacle(to: record)?.description
@@ -95,6 +95,7 @@ extension Supervisor {
             let shown: StatusReport.Instance? =
                 isUp && !isLocked
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
+            let hasFormerData: Bool? = try setup.metadata.beforeExchange(record).map { _ in true }
             return StatusReport.Cluster(
                 id: record.id, engine: record.engine.rawValue, status: status, vdl: writer?.driver?.vdl,
                 writer: shown,
@@ -112,7 +113,7 @@ extension Supervisor {
                 },
                 endpoints: endpoints(of: record), backupDays: record.backupDays,
                 pauseSeconds: record.pauseSeconds > 0 ? record.pauseSeconds : nil,
-                isFilled: record.state == .available,
+                isFilled: record.state == .available, hasFormerData: hasFormerData,
                 backupTrouble: record.backupDays > 0 ? backups.trouble(of: record.volume) : nil,
                 backupDamage: backups.damage(of: record.volume),
                 masterKey: volumes.first { $0.id == record.volume }?.dataKey.customerKey,
