@@ -11,6 +11,8 @@ actor ScriptedPlane: DataPlane {
     private struct Refusal: Error {}
 
     private var clusters: [String: ClusterSpec] = [:]
+    /// How many clusters of each name have been removed.
+    private var removals: [String: Int] = [:]
     private var instances: [InstanceSpec] = []
     private var failovers: [String: ObservedCluster.Failover] = [:]
     private var refusesFailovers = false
@@ -150,6 +152,7 @@ actor ScriptedPlane: DataPlane {
             found.failover = failovers[cluster.id]
             found.backupDays = backupDays[cluster.id]
             found.volume = volume(of: cluster.id)
+            found.incarnation = "\(removals[cluster.id] ?? 0)"
             if let upgrade = upgrades[cluster.id] {
                 found.upgradeID = upgrade.id
                 found.upgradeFailure = upgradeOutcome == .undone ? "undone" : nil
@@ -191,6 +194,7 @@ actor ScriptedPlane: DataPlane {
 
     func removeCluster(_ id: String, keepsBackups: Bool) async throws {
         clusters[id] = nil
+        removals[id, default: 0] += 1
         windows[id] = nil
         globalParts[id] = nil
     }

@@ -194,6 +194,33 @@ import Testing
         #expect(try await plane.backups().snapshots.isEmpty)
     }
 
+    // MARK: - Older copies of the state
+
+    @Test func `a replayed deletion spares a newer cluster of the same name`() async throws {
+        try await delete(["SkipFinalSnapshot": true])
+        let older = state
+        try await fixture.reconcile(plane) { $0.clusters.isEmpty }
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        try await fixture.keeper.update { $0 = older }
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status != .deleting }
+        let left = try await plane.observe().flatMap(\.instanceIDs)
+        try #require(left == ["i"])
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+    }
+
+    @Test func `a replayed deletion spares a newer snapshot of the same name`() async throws {
+        try await makeSnapshot()
+        _ = try await fixture.perform("DeleteDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "s"])
+        let older = state
+        try await fixture.reconcile(plane) { $0.snapshots.isEmpty }
+        try await makeSnapshot()
+        try await fixture.keeper.update { $0 = older }
+        try await fixture.reconcile(plane) { $0.snapshots["s"]?.status != .deleting }
+        #expect(try await plane.backups().snapshots.map(\.name) == ["s"])
+    }
+
     // MARK: - Restoring
 
     @Test func `a restored cluster has its source's master user and the requested settings`() async throws {

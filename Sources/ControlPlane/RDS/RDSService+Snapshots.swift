@@ -105,6 +105,7 @@ extension RDSService {
                     "InvalidDBClusterSnapshotStateFault",
                     "The snapshot \(record.id) is already being deleted, or is in use by a restore or a copy.")
             }
+            record.wasAvailable = record.status == .available
             record.status = .deleting
             state.snapshots[record.id] = record
             return ["DBClusterSnapshot": describe(record)]

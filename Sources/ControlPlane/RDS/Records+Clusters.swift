@@ -36,6 +36,8 @@ package struct ClusterRecord: StateRecord {
     package var resourceID: String
     /// Its name in the data plane.
     package var planeID: String
+    /// As in `ObservedCluster`. A deletion applies to this one only.
+    package var incarnation: String?
     package var engine: EngineKind
     package var engineVersion: String
     package var status: ResourceStatus

@@ -20,6 +20,8 @@ package struct SnapshotRecord: StateRecord {
     package var status = ResourceStatus.creating
     /// The point in time that the snapshot captures or, until it is available, the time of the request.
     package var created: Timestamp
+    /// Whether it was available when its deletion was requested; nil means false.
+    package var wasAvailable: Bool?
     package var tags: [Tag]
 
     init(id: String, of cluster: ClusterRecord, created: Timestamp, tags: [Tag]) {
@@ -47,10 +49,12 @@ package struct SnapshotRecord: StateRecord {
     /// The origin for clusters and copies created from this snapshot.
     var content: ClusterOrigin { isAutomated ? .backups(of: planeID, at: created.date) : .snapshot(planeID) }
 
-    /// Whether `found` was created for this record: it must be of the same cluster and not predate the request.
+    /// Whether `found` was created for this record: it must be of the same cluster and not predate the request. If
+    /// the exact time is known, a later snapshot of the same name does not count.
     func isMeant(by found: ObservedBackups.Snapshot) -> Bool {
         let time = Timestamp(found.time)
-        return found.cluster == cluster.planeID && (origin == nil ? time >= created : time == created)
+        let isExact = origin != nil || wasAvailable == true
+        return found.cluster == cluster.planeID && (isExact ? time == created : time >= created)
     }
 
     /// Picks a new random data plane name. Unless this is a copy, also resets the request time to now.

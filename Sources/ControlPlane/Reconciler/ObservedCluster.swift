@@ -105,6 +105,8 @@ package struct ObservedCluster: Sendable {
     package var backupDamage: String?
     /// The data plane's name for the cluster's volume. A backtrack or an upgrade changes it.
     package var volume = ""
+    /// Never changes, and differs from that of an earlier cluster of the same name; nil if unknown.
+    package var incarnation: String?
     /// As in `InstalledEngine`; nil if unknown.
     package var majorVersion: Int?
     /// The latest upgrade that has begun, and why it was undone, if it was. It is over once `isFilled` is true.

@@ -19,6 +19,7 @@ extension Reconciler {
             if !record.host.isEmpty, let host = found.endpoint(.writer)?.host { record.host = host }
             if !record.host.isEmpty, let host = found.endpoint(.reader)?.host { record.readerHost = host }
             record.localHost = found.host
+            if record.status != .deleting || record.incarnation == nil { record.incarnation = found.incarnation }
             record.writer = found.writerID ?? record.writer
             // Adopt a change made with `borealis up --backup-days`, unless an API change is still pending.
             if let days = found.backupDays, record.backupRetentionDays == record.appliedBackupDays ?? 1 {

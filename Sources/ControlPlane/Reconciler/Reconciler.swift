@@ -112,6 +112,7 @@ package actor Reconciler {
 
     private func pass() async throws {
         let observed = try await plane.observe()
+        try await forgetReplaced(observed)
         try await adopt(observed)
         for found in observed { await attempt("observed cluster", found.id) { try await self.follow(found) } }
         let now = Timestamp.now.forExpiry
@@ -154,6 +155,14 @@ package actor Reconciler {
     }
 
     // MARK: - Adopting existing clusters
+
+    /// Ends the deletions of clusters whose name a newer one has taken, as when the state is an older copy.
+    private func forgetReplaced(_ observed: [ObservedCluster]) async throws {
+        for cluster in keeper.state.clusters.values where cluster.status == .deleting {
+            let current = observed.first { $0.id == cluster.planeID }?.incarnation
+            if let current, let meant = cluster.incarnation, current != meant { try await forget(cluster) }
+        }
+    }
 
     /// Creates records for clusters that were created outside the API, by `borealis up`.
     private func adopt(_ observed: [ObservedCluster]) async throws {
@@ -337,9 +346,15 @@ package actor Reconciler {
     private func remove(_ cluster: ClusterRecord) async throws {
         try await plane.removeCluster(cluster.planeID, keepsBackups: cluster.keepsBackups == true)
         crash.pass("cluster-removed")
+        try await forget(cluster)
+    }
+
+    private func forget(_ cluster: ClusterRecord) async throws {
         try await keeper.update { state in
             guard let last = state.clusters.removeValue(forKey: cluster.id) else { return }
-            if last.keepsBackups == true, last.restorable != nil {
+            for member in state.members(of: cluster.id) { state.instances[member.id] = nil }
+            // Before the last backup, the window may be that of a newer cluster.
+            if last.hasLastBackup == true, last.restorable != nil {
                 state.retainedBackups[last.resourceID] = RetainedBackupRecord(cluster: last)
             }
             state.note(.targetClusterRemoved(cluster.id), proxiesOf: cluster, account: account)

@@ -85,6 +85,8 @@ package struct StatusReport: Codable, Sendable {
         package var majorVersion: Int?
         /// The latest major version upgrade; omitted if there was none.
         package var upgrade: UpgradeRecord?
+        /// When the cluster was created, in UTC: `2026-12-20 14:03:00`.
+        package var created: String?
     }
 
     package struct Failover: Codable, Sendable {

@@ -57,6 +57,8 @@ package struct ClusterRecord: Sendable {
     /// default version until its engine has run.
     package var majorVersion: Int?
     package var upgrade: UpgradeRecord?
+    /// When the record was inserted, as SQLite's text. It tells the cluster from an earlier one of the same name.
+    package var created = ""
 
     /// Whether its writer has yet to carry out an upgrade, or to return from one.
     var isUpgrading: Bool { state == .cloned && upgrade?.volume == "\(volume)" }

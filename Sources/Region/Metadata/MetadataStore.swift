@@ -208,7 +208,8 @@ package final class MetadataStore: Sendable {
                     isPaused: row["isPaused"], since: UInt64(bitPattern: row["since"] as Int64),
                     start: UInt64(bitPattern: row["start"] as Int64), backtrackSeconds: row["backtrackSeconds"],
                     global: try (row["global"] as Data?).map(Self.decode), account: row["account"],
-                    majorVersion: row["majorVersion"], upgrade: try (row["upgrade"] as String?).map(Self.document))
+                    majorVersion: row["majorVersion"], upgrade: try (row["upgrade"] as String?).map(Self.document),
+                    created: row["created"] as String)
             }
         }
     }

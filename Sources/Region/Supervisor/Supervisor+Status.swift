@@ -120,7 +120,7 @@ extension Supervisor {
                 activityStream: own.compactMap { $0.settings[ActivityIdentity.setting] }.first
                     .flatMap { ActivityIdentity($0)?.cluster },
                 allowed: record.allowed, machineURLs: machineURLs(of: record), majorVersion: record.majorVersion,
-                upgrade: record.upgrade)
+                upgrade: record.upgrade, created: record.created)
         }
     }
 

@@ -42,6 +42,7 @@ struct LocalDataPlane: DataPlane {
             observed.backupDays = cluster.backupDays
             observed.backupDamage = cluster.backupDamage
             observed.volume = cluster.volume
+            observed.incarnation = cluster.created
             observed.majorVersion = cluster.majorVersion
             (observed.upgradeID, observed.upgradeFailure) = (cluster.upgrade?.id, cluster.upgrade?.failure)
             observed.isFilled = cluster.isFilled ?? true
