@@ -331,6 +331,21 @@ def test_a_disk_that_is_not_mounted(make_region, tmp_path):
 
 
 @pytest.mark.long
+def test_down_waits_for_a_snapshot_or_names_it(make_region, tmp_path):
+    region = make_region(arguments=["--no-api"])
+    region.up("--backups", tmp_path / "backups")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE big AS SELECT i, md5(i::text) FROM generate_series(1, 500000) i")
+    region.command("backup", "create", "late", "--timeout", 0)
+    assert "incomplete" not in region.down().stderr
+    region.up()
+    assert [s["name"] for s in json.loads(region.command("backup", "list", "--json").stdout)["snapshots"]] == ["late"]
+    (tmp_path / "backups").rename(tmp_path / "away")
+    assert region.perform("ensureSnapshot", snapshot="failed", cluster="demo")
+    assert "the snapshot failed is incomplete" in region.down().stderr
+
+
+@pytest.mark.long
 def test_without_a_retention_period(make_region):
     """Only snapshots and the data that they need are kept. A snapshot can be recreated even if there have been no
     writes since."""

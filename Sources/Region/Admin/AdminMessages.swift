@@ -125,6 +125,8 @@ package struct AdminReply: Codable, Sendable {
     package var host: String?
     package var topology: EndpointTopology?
     package var backups: BackupReport?
+    /// The snapshots that a `stop` interrupts.
+    package var incompleteSnapshots: [String]?
     package var users: Int?
     package var backtrack: BacktrackReport?
     package var activity: [ActivityBatch]?

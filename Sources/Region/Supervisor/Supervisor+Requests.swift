@@ -12,6 +12,7 @@ extension Supervisor {
         case .status: reply.region = try status()
         case .stop:
             isDownRequested.store(true, ordering: .releasing)
+            reply.incompleteSnapshots = backups.state.withLock { $0.requests.keys.sorted() }
             SignalWaiter.requestStop()
         case .leave:
             try checkDeparture()

@@ -7,6 +7,8 @@ internal import Region
 struct Down: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "down", abstract: "Shut the region down cleanly. All data is kept.")
+    /// How long to wait for snapshots. A cluster's first one can take hours.
+    private static let snapshotSeconds = 30
 
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("How long to wait for the shutdown.", valueName: "seconds")) var timeout = 180
@@ -17,8 +19,11 @@ struct Down: ParsableCommand {
         guard let pid = FileLock.holder(directory.lock) else {
             return print("nothing is running in \(directory.path)")
         }
+        awaitSnapshots()
         do {
-            _ = try region.client.send(AdminRequest(machine ? .leave : .stop))
+            for name in try region.client.send(AdminRequest(machine ? .leave : .stop)).incompleteSnapshots ?? [] {
+                Terminal.note("the snapshot \(name) is incomplete: if it came from `backup create`, create it again")
+            }
         } catch is RegionError {
             throw RegionError(
                 "process \(pid) is running the region but does not respond", remedy: "stop it with `kill \(pid)`")
@@ -37,5 +42,20 @@ struct Down: ParsableCommand {
             Thread.sleep(forTimeInterval: 0.05)
         }
         print("stopped")
+    }
+
+    /// Waits for snapshots that are being created, because the supervisor keeps their requests only in memory.
+    private func awaitSnapshots() {
+        let end = ContinuousClock.now + .seconds(min(timeout, Self.snapshotSeconds))
+        var announced: Set<String> = []
+        while true {
+            let report = try? region.client.send(AdminRequest(.backups), timeoutSeconds: 2).backups
+            let running = (report?.snapshots ?? []).filter { $0.state == .creating && $0.reason == nil }.map(\.name)
+            guard !running.isEmpty, ContinuousClock.now < end else { return }
+            for name in running where announced.insert(name).inserted {
+                Terminal.note("waiting for the snapshot \(name); ^C leaves the region running")
+            }
+            Thread.sleep(forTimeInterval: 0.1)
+        }
     }
 }
