@@ -224,6 +224,29 @@ def test_a_primary_restarts_although_its_master_user_is_locked_out(regions):
     regions.wait_same()
 
 
+@pytest.mark.long
+def test_commits_that_only_a_deposed_primary_had_are_in_a_snapshot(regions):
+    home, away = regions.by_name[HOME], regions.by_name[AWAY]
+    volume = regions.status(HOME)["volume"]
+    name = f"unplanned-global-failover-{volume}"
+    away.down()
+    with regions.connect(HOME) as connection:
+        connection.execute("INSERT INTO heard (n) VALUES (-3)")
+    home.crash()
+    away.up()
+    until("the API answers", lambda: regions.describe(AWAY), 30)
+    regions.fail_over(AWAY)
+    home.up()
+    regions.wait_primary(AWAY)
+    assert -3 not in regions.numbers(AWAY)
+    until("the old volume is erased", lambda: not list(home.directory.glob(f"storage/*/*/{volume}")), 60)
+    until("the API lists the snapshot", lambda: name in str(regions.rds[HOME].describe_db_cluster_snapshots()), 30)
+    url = json.loads(home.command("backup", "restore", "rescued", "--snapshot", name, "--json").stdout)["url"]
+    with psycopg.connect(url) as connection:
+        assert -3 in Committer.numbers(connection)
+    regions.switch_over(HOME)
+
+
 def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(AWAY))
 

@@ -23,9 +23,10 @@ extension MetadataStore {
 
     /// The volumes that can be backed up, each as the record that its cluster has or had on it.
     package func backupSources() throws -> [ClusterRecord] {
-        try clusters().compactMap { cluster -> ClusterRecord? in
+        let current = try clusters().compactMap { cluster -> ClusterRecord? in
             try cluster.state == .available ? cluster : beforeExchange(cluster)
         }
+        return try current + unsavedVolumes()
     }
 
     /// Runs in the transaction that deletes the cluster. A cluster that was never filled has no backups.

@@ -107,5 +107,6 @@ extension MetadataStore {
         ALTER TABLE backtrack ADD COLUMN majorVersion INTEGER;
         """,
         "last volumes": "ALTER TABLE formerVolume ADD COLUMN lastVolume TEXT",
+        "unsaved volumes": "ALTER TABLE volume ADD COLUMN unsavedOf TEXT REFERENCES cluster (id) ON DELETE SET NULL",
     ]
 }

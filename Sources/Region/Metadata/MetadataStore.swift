@@ -131,10 +131,11 @@ package final class MetadataStore: Sendable {
         return found
     }
 
-    /// Volumes that no cluster has any more; storage nodes may still hold them.
+    /// Volumes that no cluster has any more and that await no snapshot; storage nodes may still hold them.
     package func removedVolumes() throws -> [VolumeID] {
         try database.read { db in
-            try String.fetchAll(db, sql: "SELECT id FROM volume WHERE isRemoved ORDER BY id").map(Self.volume)
+            try String.fetchAll(db, sql: "SELECT id FROM volume WHERE isRemoved AND unsavedOf IS NULL ORDER BY id")
+                .map(Self.volume)
         }
     }
 

@@ -379,8 +379,10 @@ struct RegionSetup {
     }
 
     /// Gives a secondary cluster an empty volume, for a copy of the primary one.
-    func fillAnew(_ cluster: ClusterRecord) throws {
-        try withFreshVolume(for: cluster.id) { try metadata.beginAnew(cluster, on: $0) }
+    ///
+    /// - Parameter savingOld: whether its old volume gets a snapshot
+    func fillAnew(_ cluster: ClusterRecord, savingOld: Bool = false) throws {
+        try withFreshVolume(for: cluster.id) { try metadata.beginAnew(cluster, on: $0, savingOld: savingOld) }
     }
 
     private func withFreshVolume(for cluster: String, _ record: (VolumeRecord) throws -> Void) throws {

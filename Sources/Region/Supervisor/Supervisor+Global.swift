@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Backup
 internal import Endpoints
 internal import Engines
 internal import Foundation
@@ -16,6 +17,8 @@ internal import VolumeModel
 extension Supervisor {
     /// How long a primary cluster waits at startup for the control plane to confirm its role with other regions.
     private static let peerPatience: Duration = .seconds(30)
+    /// How long a discarded volume waits for its snapshot. The new copy may need its disk space.
+    private static let snapshotPatience: Duration = .seconds(3600)
 
     /// Where other regions replicate from a cluster, and how.
     func globalSource(of id: String) throws -> GlobalSource {
@@ -61,7 +64,7 @@ extension Supervisor {
                 var first = part
                 first.lossTerm = known.lossTerm
                 try setup.save(first, of: id)
-                try setup.fillAnew(cluster)
+                try setup.fillAnew(cluster, savingOld: true)
             } else if part.source == nil {
                 // The primary's region is unreachable. Readers here still need its replication account.
                 (part.source, part.lossTerm) = (known.source, known.lossTerm)
@@ -87,6 +90,31 @@ extension Supervisor {
             logger.notice("rebuilding a secondary cluster", metadata: ["cluster": "\(cluster.id)"])
             try setup.fillAnew(cluster)
             try tellMembers(of: cluster.id)
+        }
+    }
+
+    /// Snapshots the volumes that clusters have left after a failover, which may have commits that no other region has.
+    /// Call it repeatedly. The clusters are refilled meanwhile.
+    ///
+    /// - Parameter began: when each volume was first seen
+    func saveDiscardedVolumes(_ began: inout [VolumeID: ContinuousClock.Instant]) throws {
+        for cluster in try setup.metadata.unsavedVolumes() {
+            let name = "unplanned-global-failover-\(cluster.volume)"
+            let start = began[cluster.volume] ?? ContinuousClock.now
+            began[cluster.volume] = start
+            let snapshots = (try? backups.knownSnapshots()) ?? [:]
+            if snapshots[name] != nil {
+                try setup.metadata.endSaving(cluster.volume)
+            } else if start.duration(to: .now) > Self.snapshotPatience {
+                logger.error("discarding a volume without its snapshot", metadata: ["snapshot": "\(name)"])
+                backups.state.withLock { $0.requests[name] = nil }
+                try setup.metadata.endSaving(cluster.volume)
+            } else {
+                // A deposed writer may commit until it has left the volume.
+                let writer = cluster.writer.flatMap { heard(of: $0) }
+                guard writer?.status.volume != "\(cluster.volume)" else { continue }
+                try? backups.ensureSnapshot(name, of: cluster, atLeast: .zero)
+            }
         }
     }
 

@@ -20,10 +20,12 @@ extension Supervisor {
 
     func watchVolumes() {
         var announced: Set<VolumeID> = []
+        var unsaved: [VolumeID: ContinuousClock.Instant] = [:]
         while !isEnding {
             do {
                 let now = Date(microseconds: ExpiryClock.now)
                 try setup.metadata.expireFormerVolumes(now: now)
+                try saveDiscardedVolumes(&unsaved)
                 for volume in try setup.metadata.removedVolumes()
                 where isForgotten(volume, &announced) && removeFromNodes(volume) {
                     CrashPoint.pass("volume-told")
