@@ -162,6 +162,23 @@ def test_only_the_supervisor_cannot_reach_a_lone_writer(start):
         assert refused.returncode != 0 and "unreachable" in refused.stderr, refused.stderr
 
 
+def test_a_removed_writer_that_the_supervisor_cannot_reach_commits_no_more(start):
+    machines = start(writer="b")
+    region = machines.region
+    for zone in "ac":
+        region.command("instance", "remove", instance_in(region, zone)["id"])
+    old = region.cluster()["writer"]["id"]
+    connection = psycopg.connect(url_through(machines, "b"), autocommit=True)
+    with contextlib.closing(connection), broken_link("a", "b"):
+        region.wait_nodes("down", ["b1", "b2"])
+        connection.execute("CREATE TABLE early ()")
+        until(
+            "the writer is removed",
+            lambda: region.perform("removeInstance", instance=old) and not region.cluster()["instances"])
+        with pytest.raises(psycopg.OperationalError):
+            connection.execute("CREATE TABLE late ()")
+
+
 def test_a_writer_that_knows_of_no_reader_yields_to_its_successor(start):
     machines = start(writer="b")
     region = machines.region

@@ -294,6 +294,12 @@ extension Supervisor {
         try release(id)
         CrashPoint.pass("instance-released")
         guard !instances().contains(where: { $0.id == id }), hasEnded(id) else { return }
+        // A writer on an unreachable machine has not stopped. Unless fenced, it could commit after a final backup.
+        if let host = hosts[record.zone], host.contact == nil, let cluster = try setup.metadata.cluster(record.cluster),
+            cluster.writer == id, cluster.state == .available
+        {
+            _ = try? backups.recover(cluster.volume)
+        }
         // The directory may hold the only record that the volume is filled. Without that record, the next instance
         // would get a fresh volume. On a clone it would simply continue.
         let machine = machine(ofZone: record.zone)
