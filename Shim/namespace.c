@@ -79,7 +79,7 @@ static int import(int from_dir, const char *from, struct named *source, const st
     char name[BX_PATH_MAX];
     bx_entry *made;
     // On another file system the rename would fail anyway, and the inode's number may be that of a volume file.
-    if (!S_ISREG(source->st.st_mode) || source->st.st_dev != bx.root_device) return cross("rename", target->path);
+    if (!S_ISREG(source->st.st_mode) || source->st.st_dev != bx.ring->file_device) return cross("rename", target->path);
     const uint64_t id = bx_new_file_id();
     if (!import_name(name, target, id)) {
         errno = ENAMETOOLONG;

@@ -133,6 +133,12 @@ static void make_ring(void) {
     ring->maps_offset = maps_at;
     ring->maps_places = maps.places;
     ring->driver_pid = (uint32_t)getpid();
+    char probe[PATH_MAX];
+    struct stat st;
+    snprintf(probe, sizeof probe, "%s/probe-XXXXXX", root);
+    if ((fd = mkstemp(probe)) < 0 || fstat(fd, &st) != 0 || unlink(probe) != 0) fatal("cannot create a file in the root");
+    close(fd);
+    ring->file_device = st.st_dev;
     ring->next_file_id = 1;
     ring->magic = BX_MAGIC;
     files = (bx_file *)((char *)ring + table);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """As in a container: root with few capabilities and little shared memory, or an account that has no name."""
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -88,3 +89,26 @@ def test_an_account_without_a_name(make_region, public_program):
             lambda: reader.execute("SELECT to_regclass('streamed')").fetchone()[0], context=region.describe)
     defaults = region.aws().describe_engine_default_cluster_parameters(DBParameterGroupFamily="aurora-postgresql15")
     assert defaults["EngineDefaults"]["Parameters"]
+
+
+@pytest.mark.long
+def test_an_overlay_of_two_file_systems(make_region):
+    """Its files are on another device than its directories."""
+    region = make_region(arguments=["--no-api"])
+    lower, upper, work, merged = (region.directory.with_suffix(f".{name}") for name in "luwm")
+    with contextlib.ExitStack() as stack:
+        for directory in (lower, upper, work, merged):
+            directory.mkdir()
+        layers = f"lowerdir={lower},upperdir={upper},workdir={work},xino=off"
+        for kind, options, directory in [("tmpfs", "size=1m", lower), ("overlay", layers, merged)]:
+            subprocess.run(["mount", "-t", kind, "-o", options, kind, directory], check=True)
+            stack.callback(subprocess.run, ["umount", "-l", directory])
+        region.directory = merged / "r"
+        stack.callback(region.destroy, keep=True)
+        region.up()
+        assert region.directory.stat().st_dev != (region.directory / "format").stat().st_dev
+        with region.connect() as connection:
+            connection.execute("COPY (SELECT 'kept') TO PROGRAM 'cat > inherited'; CREATE ROLE synced")
+        region.command("volume", "detach-cache")
+        with region.connect() as connection:
+            run_in_engine(connection, "grep -q kept < inherited")

@@ -33,7 +33,7 @@
 #include <stdint.h>
 
 #define BX_MAGIC 0x31474e4952585842ull /* "BXXRING1" */
-#define BX_VERSION 9u
+#define BX_VERSION 10u
 #define BX_ALIGN 64u
 #define BX_LOCKS 4096u
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
@@ -174,7 +174,8 @@ typedef struct bx_ring {
     uint32_t driver_pid;
     uint64_t usage_offset;
     uint64_t maps_offset, maps_places;
-    uint8_t pad0[16];
+    uint64_t file_device; /* st_dev of the cache's regular files, which on overlayfs need not be its directories' */
+    uint8_t pad0[8];
 
     uint64_t tail; /* atomic: reserved up to here */
     uint8_t pad1[56];

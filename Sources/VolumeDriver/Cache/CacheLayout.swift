@@ -50,10 +50,13 @@ extension VolumeDriver {
         try dropOthers()
         try own(root, mode: 0o700)
         let nextFile = FileID(max(1, namespace.maximumFileID.value + 1))
+        try asOwner {
+            // The engine may have left names that are not text, paths that are too long, or a full disk.
+            do { try keepInodes(of: namespace, on: fileDevice()) } catch { try empty(root) }
+        }
         let ring = try makeRing(nextFile: nextFile, fileCount: namespace.fileCount)
         try asOwner {
-            // The engine may have left names that are not text, or paths that are too long.
-            do { try keepInodes(of: namespace) } catch { try empty(root) }
+            ring.control.pointee.file_device = try fileDevice()
             var linked: [FileID: String] = [:]
             try namespace.forEachItem { item in try lay(item, namespace, ring, linked: &linked) }
         }
@@ -69,6 +72,8 @@ extension VolumeDriver {
         let ring = try makeRing(nextFile: nextFile, fileCount: namespace.fileCount)
         let doubts = Dictionary(grouping: inDoubt, by: \.file)
         try asOwner {
+            // Otherwise the files tell. A probe would fail on a full disk.
+            if namespace.fileCount == 0 { ring.control.pointee.file_device = try fileDevice() }
             try namespace.forEachItem { item in
                 guard case .file(let id) = item.entry, let size = namespace.size(of: id) else { return }
                 let path = "\(root)/\(item.path)"
@@ -77,6 +82,7 @@ extension VolumeDriver {
                 if let note, UInt64(info.st_size) != size || info.st_ctim.nanoseconds > note.written {
                     throw DriverError("the cached copy of \(item.path) has changed")
                 }
+                ring.control.pointee.file_device = UInt64(info.st_dev)
                 let file = Ring.File(id: id, inode: UInt64(info.st_ino), size: size)
                 // It has several names.
                 guard ring.file(inode: file.inode) != id else { return }
@@ -117,6 +123,21 @@ extension VolumeDriver {
             owner: core.withLock { $0.isRingPrivate } ? (-1, -1) : configuration.owner)
     }
 
+    /// The device of new files in the cache. On an overlay of several file systems, each layer's files have their own
+    /// device and inode numbers, and the directories yet others: "Inode properties" in Linux's overlayfs.rst.
+    private func fileDevice() throws -> UInt64 {
+        let path = "\(root)/.borealis-probe-\(bx_monotonic_ns())"
+        let fd = open(path, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard fd >= 0 else { throw failed("create", path) }
+        defer {
+            unlink(path)
+            close(fd)
+        }
+        var info = stat()
+        guard fstat(fd, &info) == 0 else { throw failed("stat", path) }
+        return UInt64(info.st_dev)
+    }
+
     /// Removes the rings that a killed process left for an instance's directory. Existing mappings stay valid.
     package static func removeRings(of directory: String) {
         let prefix = ringPrefix(of: directory)
@@ -145,7 +166,7 @@ extension VolumeDriver {
     /// Removes what the last attach left, except directories and small files that the namespace still has; `lay`
     /// empties those files. Some file systems (ext4 without a journal) allocate inodes slowly right after many were
     /// freed, and a failover needs the same files again. Files that would be slow to free go to the trash.
-    private func keepInodes(of namespace: Namespace) throws(DriverError) {
+    private func keepInodes(of namespace: Namespace, on device: UInt64) throws(DriverError) {
         let usesTrash = mayFreeSlowly
         var filled = 0
         var pending = [""]
@@ -170,7 +191,8 @@ extension VolumeDriver {
                 case (S_IFDIR, .directory): pending.append(relative)
                 // A hard-linked file is not reused: its other names would show the new content.
                 case (S_IFREG, .file(let id))
-                where namespace.file(id)?.links == 1 && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600:
+                where namespace.file(id)?.links == 1 && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600
+                    && UInt64(info.st_dev) == device:
                     break
                 default: try removeTree(path)
                 }
