@@ -112,3 +112,20 @@ def test_an_overlay_of_two_file_systems(make_region):
         region.command("volume", "detach-cache")
         with region.connect() as connection:
             run_in_engine(connection, "grep -q kept < inherited")
+
+
+@pytest.mark.long
+def test_full_shared_memory_fails_only_the_statement(make_region):
+    """Beyond 64 MB, the ring's file table is allocated as it is used."""
+    region = make_region(launcher=[word.replace("size=64m", "size=256m") for word in CONTAINER], arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        run_in_engine(connection, "! cat /dev/zero > /dev/shm/filler")
+        with pytest.raises(psycopg.errors.DiskFull):
+            for number in range(50):
+                connection.execute(f"CREATE TABLE t{number} ()")
+        run_in_engine(connection, "rm /dev/shm/filler")
+        connection.execute("CREATE TABLE kept AS SELECT 1")
+    region.command("volume", "detach-cache")
+    with region.connect() as connection:
+        assert connection.execute("TABLE kept").fetchone() == (1,)
