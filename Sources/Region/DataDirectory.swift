@@ -90,6 +90,15 @@ package struct DataDirectory: Sendable {
         for name in ["keys", "tls", "run", "storage", "logs"] { try make("\(path)/\(name)", mode: 0o700) }
         try make("\(path)/instances", mode: 0o711)
         try make("\(path)/lib", mode: 0o755)
+        for folder in [keys, tls] { Self.withdrawFromGroup(filesIn: folder) }
+    }
+
+    /// Kubernetes gives a pod's `fsGroup` access to every file of a volume, at each mount.
+    private static func withdrawFromGroup(filesIn folder: String) {
+        for file in names(in: folder).map({ "\(folder)/\($0)" }) {
+            let mode = try? FileManager.default.attributesOfItem(atPath: file)[.posixPermissions] as? UInt
+            if mode == 0o660 { chmod(file, 0o600) }
+        }
     }
 
     /// Whether a region was ever started here.
@@ -199,7 +208,7 @@ package struct DataDirectory: Sendable {
         guard chmod(path, mode) == 0, access(path, R_OK | W_OK | X_OK) == 0 else {
             throw RegionError(
                 "cannot use \(path): \(String(cString: strerror(errno)))",
-                remedy: "run as its owner, or choose another --data")
+                remedy: "run as its owner, or choose another --data, such as a new directory within it")
         }
     }
 

@@ -29,19 +29,19 @@ struct Borealis: ParsableCommand {
 
 @main
 enum Program {
-    /// Every client and engine needs file descriptors, and the default limit is kept low for old programs. The raised
-    /// limit is capped because engines inherit it, and MariaDB allocates memory for as many files as it allows.
+    /// Every client and engine needs file descriptors, and the default limit is kept low for old programs. The limit
+    /// is capped because engines inherit it, and MariaDB allocates memory for as many files as it allows.
     private static let filesMax: rlim_t = 1 << 18
 
     /// A core dump would put master keys and decrypted pages on the disk. Linux ignores a limit of 0 if it pipes dumps
     /// to a program, but a limit of 1 stops those too.
     private static let noCoreDump: rlim_t = 1
 
-    private static func changeLimit(_ resource: __rlimit_resource, to wanted: (_ current: rlim_t) -> rlim_t) {
+    private static func changeLimit(_ resource: __rlimit_resource, to wanted: rlim_t) {
         let resource = __rlimit_resource_t(resource.rawValue)
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else { return }
-        limit.rlim_cur = min(limit.rlim_max, wanted(limit.rlim_cur))
+        limit.rlim_cur = min(limit.rlim_max, wanted)
         setrlimit(resource, &limit)
     }
 
@@ -53,8 +53,8 @@ enum Program {
 
     static func main() {
         openStandardStreams()
-        changeLimit(RLIMIT_NOFILE) { max($0, filesMax) }
-        changeLimit(RLIMIT_CORE) { _ in noCoreDump }
+        changeLimit(RLIMIT_NOFILE, to: filesMax)
+        changeLimit(RLIMIT_CORE, to: noCoreDump)
         do {
             var command = try Borealis.parseAsRoot()
             try command.run()

@@ -74,6 +74,22 @@ def test_a_volume_that_has_filled_the_file_table_attaches_with_a_larger_one(make
     region.down()
 
 
+@pytest.mark.long
+def test_a_volume_that_kubernetes_has_opened_to_a_group(make_region):
+    region = make_region()
+    region.up()
+    region.down()
+    subprocess.run(["chmod", "-R", "g+rwX", region.directory], check=True)
+    region.up()
+    assert not [path for path in region.directory.glob("keys/*") if path.stat().st_mode & 0o077]
+
+
+@pytest.mark.parametrize("launcher", ["setpriv --bounding-set=-all", "unshare --map-root-user"])
+def test_root_that_cannot_change_accounts_is_told_so(make_region, launcher):
+    refused = make_region(launcher=launcher.split()).command("up", "--detach", "--timeout", 20, check=False)
+    assert refused.returncode != 0 and "run as an ordinary user" in refused.stderr, refused.stderr
+
+
 def test_an_account_without_a_name(make_region, public_program):
     region = make_region(program=public_program, launcher=[
         "setpriv", f"--reuid={NAMELESS}", f"--regid={NAMELESS}", "--clear-groups",

@@ -28,11 +28,35 @@ package enum EngineAccounts: Equatable, Sendable {
                     remedy: "drop --engine-user, or run as root")
             }
             self = .shared(nil)
-        } else if requested == nil, ["uid", "gid"].allSatisfy({ Self.covers(KernelFile.text("/proc/self/\($0)_map")) })
-        {
+            return
+        }
+        try Self.checkCapabilities()
+        let (users, groups) = (KernelFile.text("/proc/self/uid_map"), KernelFile.text("/proc/self/gid_map"))
+        if requested == nil, Self.covers(users), Self.covers(groups) {
             self = .oneEach
-        } else {
-            self = .shared(try EngineAccount(named: requested ?? engine.standardAccount, for: engine))
+            return
+        }
+        let account = try EngineAccount(named: requested ?? engine.standardAccount, for: engine)
+        // A kernel without user namespaces has no map.
+        guard users.isEmpty || Self.covers(users, account.uid...account.uid) else {
+            throw EngineError(
+                "engines must not run as root, and this user namespace lacks the account \(account.name)",
+                remedy: "run as an ordinary user, or map the account")
+        }
+        self = .shared(account)
+    }
+
+    /// Throws if root may not do what it takes to run a program under another account: capabilities(7).
+    private static func checkCapabilities() throws {
+        let status = KernelFile.text("/proc/self/status").split(separator: "\n")
+        guard let line = status.first(where: { $0.hasPrefix("CapEff:") }), let held = UInt64(line.suffix(16), radix: 16)
+        else { return }
+        let needed = [(0, "CHOWN"), (1, "DAC_OVERRIDE"), (3, "FOWNER"), (5, "KILL"), (6, "SETGID"), (7, "SETUID")]
+        let missing = needed.filter { bit, _ in (held >> bit) & 1 == 0 }.map(\.1)
+        guard missing.isEmpty else {
+            throw EngineError(
+                "engines must not run as root, and this root cannot use another account",
+                remedy: "run as an ordinary user, or add the capabilities \(missing.joined(separator: ", "))")
         }
     }
 
@@ -48,7 +72,7 @@ package enum EngineAccounts: Equatable, Sendable {
 
     /// Whether a user namespace maps all of `numbers`; a container may map only 65,536 ids. Each line of a map has the
     /// first id inside, the first id outside, and a count: user_namespaces(7).
-    package static func covers(_ map: String) -> Bool {
+    package static func covers(_ map: String, _ numbers: ClosedRange<Int32> = Self.numbers) -> Bool {
         map.split(separator: "\n").contains { line in
             let fields = line.split(separator: " ").compactMap { Int($0) }
             return fields.count == 3 && fields[0] <= numbers.lowerBound && numbers.upperBound < fields[0] + fields[2]
