@@ -29,6 +29,10 @@ struct CacheKey {
                 "cannot add a key for \(directory): this account's kernel key quota is exhausted",
                 remedy: "raise kernel.keys.maxkeys and kernel.keys.maxbytes")
         }
+        guard ![EMFILE, ENFILE, ENOMEM, EINTR, EIO].contains(error) else {
+            throw RegionError(
+                "cannot add a key for \(directory): \(String(cString: strerror(error)))", remedy: "see `dmesg`")
+        }
         // File systems and sandboxes report an unsupported call with many different errors.
         guard error == 0 else { return nil }
         (self.directory, self.id) = (directory, id)
