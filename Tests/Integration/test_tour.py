@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import pwd
+import resource
 import shutil
 import signal
 import socket
@@ -13,6 +14,7 @@ import sqlite3
 import ssl
 import subprocess
 import sys
+import time
 import urllib.parse
 
 import psycopg
@@ -541,6 +543,19 @@ def test_a_request_sent_with_the_handshake_is_answered(region):
         complete(tls.do_handshake)
         tls.write(bytes.fromhex("06000000 01 01000000 03  0a000000 04 0100000000000000 05"))
         assert b'"node":"a1"' in complete(lambda: tls.read(1 << 14))
+
+
+@pytest.mark.long
+def test_silent_strangers_keep_no_client_from_storage(region):
+    """They outnumber the connections that a storage process allows, and none has timed out yet."""
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    context, first = storage_client(region, region.directory / "tls/storage.pem")
+    with first, contextlib.ExitStack() as strangers:
+        for _ in range(1100):
+            strangers.enter_context(socket.create_connection(first.getpeername()))
+            time.sleep(0.001)
+        context.wrap_socket(socket.create_connection(first.getpeername(), DEADLINE)).close()
 
 
 def test_the_engine_certificate_gives_no_access_to_storage(region):

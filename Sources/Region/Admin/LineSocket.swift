@@ -61,8 +61,8 @@ final class LineSocket {
             }
             switch errno {
             case EINTR, ECONNABORTED: continue
-            case EMFILE, ENFILE, ENOMEM: usleep(50_000)
-            default: return nil
+            case EINVAL, EBADF: return nil
+            default: usleep(50_000)
             }
         }
     }

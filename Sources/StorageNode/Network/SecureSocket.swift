@@ -2,6 +2,7 @@
 
 internal import COpenSSL
 internal import Glibc
+internal import Synchronization
 
 /// A connected socket that never blocks, with or without TLS. For one thread at a time, as libssl's connections are.
 package final class SecureSocket {
@@ -13,6 +14,9 @@ package final class SecureSocket {
     }
 
     private static let handshakeSeconds = 5
+    /// A server gives a handshake up once this many later ones have begun, or silent strangers could take all the
+    /// connections that it allows.
+    private static let overtakersMax = 256
     /// How often a handshake checks whether it is still wanted.
     private static let lookMilliseconds: Int32 = 100
 
@@ -27,7 +31,10 @@ package final class SecureSocket {
     package init?(_ descriptor: CInt, _ context: TLSContext?, isServer: Bool, isWanted: () -> Bool) {
         self.descriptor = descriptor
         tls = context?.connection(over: descriptor, isServer: isServer)
-        guard context == nil || tls != nil, shakeHands(while: isWanted) else { return nil }
+        guard let context else { return }
+        let turn = isServer ? context.arrivals.add(1, ordering: .relaxed).newValue : .max
+        let isOvertaken = { context.arrivals.load(ordering: .relaxed) - turn > Self.overtakersMax }
+        guard shakeHands(while: { isWanted() && !isOvertaken() }) else { return nil }
     }
 
     deinit {
@@ -36,7 +43,7 @@ package final class SecureSocket {
     }
 
     private func shakeHands(while isWanted: () -> Bool) -> Bool {
-        guard let tls else { return true }
+        guard let tls else { return false }
         let end = ContinuousClock.now + .seconds(Self.handshakeSeconds)
         while isWanted(), ContinuousClock.now < end {
             ERR_clear_error()

@@ -60,13 +60,14 @@ final class StorageServer: Sendable {
 
     private func accept() {
         var look = listeners.map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
-        while poll(&look, nfds_t(look.count), -1) >= 0 || errno == EINTR {
+        while true {
+            poll(&look, nfds_t(look.count), -1)
             if state.withLock({ $0.isStopping }) { return }
             for one in look where one.revents != 0 {
                 let descriptor = StorageAddress.accept(one.fd)
                 guard descriptor >= 0 else {
-                    // Temporarily out of descriptors. The connection stays queued.
-                    if errno == EMFILE || errno == ENFILE { usleep(10_000) }
+                    // Temporarily out of descriptors or memory. The connection stays queued.
+                    if [EMFILE, ENFILE, ENOMEM, ENOBUFS].contains(errno) { usleep(10_000) }
                     continue
                 }
                 guard state.withLock({ $0.threads <= Self.connectionsMax }) else {

@@ -2,10 +2,13 @@
 
 internal import COpenSSL
 internal import Glibc
+internal import Synchronization
 
 /// What all TLS connections of one process share: its certificate, and the authority that it trusts.
 package final class TLSContext: @unchecked Sendable {  // Immutable after `init`; libssl counts references.
     private let pointer: OpaquePointer
+    /// How many handshakes have begun as a server.
+    let arrivals = Atomic<Int>(0)
 
     /// Nil for plain connections.
     package init?(_ security: TransportSecurity) throws {
