@@ -51,8 +51,17 @@ enum Program {
         for stream in Int32(0)...2 where fcntl(stream, F_GETFD) < 0 { _ = open("/dev/null", O_RDWR) }
     }
 
+    /// Linux names a process after the path that started it, which for a region's processes is /proc/self/exe.
+    private static func nameProcess() {
+        let (file, name) = (open("/proc/self/comm", O_WRONLY), "borealis")
+        guard file >= 0 else { return }
+        _ = write(file, name, name.utf8.count)
+        close(file)
+    }
+
     static func main() {
         openStandardStreams()
+        nameProcess()
         changeLimit(RLIMIT_NOFILE, to: filesMax)
         changeLimit(RLIMIT_CORE, to: noCoreDump)
         do {

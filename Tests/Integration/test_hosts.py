@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import shutil
 import signal
@@ -19,7 +20,7 @@ import pytest
 from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
 from harness.hosts import ADDRESSES, Machines
-from harness.region import is_alive, kill, timestamp, until
+from harness.region import is_alive, kill, timestamp, title, until
 
 
 @pytest.fixture(scope="module")
@@ -365,6 +366,30 @@ def test_a_host_takes_over_from_a_supervisor_that_has_left(make_region):
     assert "last" in until("the API answers", lambda: parameter_groups(new))
     with new.connect() as connection:
         connection.execute(TABLE)
+
+
+@pytest.mark.long
+def test_a_region_keeps_its_build(make_region, public_program, monkeypatch):
+    """Neither a restarted process nor a machine that changes its role needs the files that started the region."""
+    monkeypatch.delenv("BOREALIS_SHIM", raising=False)
+    built = pathlib.Path(public_program).parent
+    build = shutil.copytree(built, built / "build", copy_function=os.link)
+    machines = Machines(make_region, "--readers", 1, "--take-over-after", "8s", program=str(build / "borealis"))
+    wait_all(machines.region, 2)
+    for region in machines.by_zone.values():
+        region.program = public_program
+    shutil.rmtree(build)
+
+    old = machines.region.process("storage-a")
+    kill(old)
+    until("the process is restarted", lambda: machines.region.process("storage-a") not in (None, old), 30)
+    machines.region.wait_nodes()
+    new = machines.region.process("storage-a")
+    assert title(new).startswith(f"{build}/borealis storage ")
+    assert pathlib.Path(f"/proc/{new}/comm").read_text() == "borealis\n"
+
+    machines.kill("a")
+    wait_until_serving(machines, "bc")
 
 
 def wait_until_serving(machines, zones):

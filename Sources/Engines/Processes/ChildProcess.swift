@@ -24,6 +24,8 @@ package struct Launch: Sendable {
     package var newSession = true
     /// `SCHED_BATCH` (sched(7)): on waking, the process does not preempt running ones.
     package var isBatch = false
+    /// Runs this process's own executable, even if the file has been replaced or removed. `path` is only its name.
+    package var isOwnProgram = false
 
     package init(path: String, arguments: [String] = [], environment: [String: String] = [:]) {
         self.path = path
@@ -46,6 +48,8 @@ package final class ChildProcess: Sendable {
             }
         }
     }
+
+    private static let ownProgram = "/proc/self/exe"
 
     package let pid: Int32
     /// Nil while the process runs. Guards `signal` against process id reuse.
@@ -84,11 +88,11 @@ package final class ChildProcess: Sendable {
         return ChildProcess(pid: pid)
     }
 
-    /// Replaces this process with another program (exec), keeping its process id, environment and output. Its threads
-    /// end, and so do the children that were set to die with them.
+    /// Runs this process's own executable again (exec), keeping its process id, environment and output. Its threads
+    /// end, and so do the children that were set to die with them. `path` is only its name.
     package static func become(_ path: String, arguments: [String]) throws -> Never {
         closeDescriptorsOnExec()
-        withCStrings([path] + arguments) { _ = execv(path, $0) }
+        withCStrings([path] + arguments) { _ = execv(ownProgram, $0) }
         throw EngineError(
             "cannot start \(path): \(String(cString: strerror(errno)))",
             remedy: "check that it exists and that this account may execute it")
@@ -115,7 +119,8 @@ package final class ChildProcess: Sendable {
     private typealias CStrings = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>
 
     private static func start(_ launch: Launch, _ argv: CStrings, _ envp: CStrings, _ streams: Streams) -> pid_t {
-        launch.path.withCString { path in
+        let program = launch.isOwnProgram ? ownProgram : launch.path
+        return program.withCString { path in
             let spawn = { (directory: UnsafePointer<CChar>?) -> pid_t in
                 var what = bx_spawn(
                     path: path, argv: UnsafePointer(argv), envp: UnsafePointer(envp), directory: directory,

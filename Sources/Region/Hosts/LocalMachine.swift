@@ -25,6 +25,7 @@ struct LocalMachine: Machine {
         var launch = Launch(
             path: executable, arguments: [subcommand, "--config", directory.configuration(role)],
             environment: Executable.environment(from: environment).filter { !$0.key.hasPrefix("PG") })
+        launch.isOwnProgram = true
         launch.outputFile = directory.log(role)
         launch.directory = directory.path
         return ChildKeeper(

@@ -28,8 +28,8 @@ extension InstanceRunner {
         try ConfigurationFile.save(command, to: path)
         var environment = ProcessInfo.processInfo.environment.merging(mount.environment) { $1 }
         environment["BOREALIS_CLIENTS"] = nil
-        var launch = Launch(
-            path: try Executable.path(), arguments: ["fill", "--config", path], environment: environment)
+        var launch = Launch(path: Executable.path(), arguments: ["fill", "--config", path], environment: environment)
+        launch.isOwnProgram = true
         launch.outputFile = restoreLogFile
         return launch
     }

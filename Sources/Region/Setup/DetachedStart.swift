@@ -7,14 +7,10 @@ internal import StorageNode
 
 /// The running program itself.
 package enum Executable {
-    /// The executable's path, even if the file has since been replaced.
-    package static func path() throws -> String {
+    /// The executable's path, even if the file has since been replaced or removed.
+    package static func path() -> String {
         let link = (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""
-        let path = link.hasSuffix(" (deleted)") ? String(link.dropLast(10)) : link
-        guard access(path, X_OK) == 0 else {
-            throw RegionError("the program \(path) is missing", remedy: "build it again with `make build`")
-        }
-        return path
+        return link.hasSuffix(" (deleted)") ? String(link.dropLast(10)) : link
     }
 
     /// The environment for a long-running process of this program.
@@ -54,7 +50,7 @@ package enum DetachedStart {
         let log = directory.log("region")
         let logged = (try? FileManager.default.attributesOfItem(atPath: log)[.size] as? UInt64) ?? 0
         var launch = Launch(
-            path: try Executable.path(), arguments: arguments,
+            path: Executable.path(), arguments: arguments,
             environment: Executable.environment(from: ProcessInfo.processInfo.environment))
         launch.outputFile = log
         launch.directory = "/"

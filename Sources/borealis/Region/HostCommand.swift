@@ -48,9 +48,11 @@ struct HostCommand: ParsableCommand {
         var options = UpOptions(directory: region.directory.path)
         programs.apply(to: &options)
         let goesOn = try HostAgent.run(
-            options, invitation: invitation.map(DataDirectory.resolve), executable: try Executable.path(),
+            options, invitation: invitation.map(DataDirectory.resolve), executable: Executable.path(),
             environment: ProcessInfo.processInfo.environment, logger: logger)
-        if goesOn, let role = try MachineRole(region.directory) { try start.become(role, isSuccessor: true) }
+        guard goesOn, let role = try MachineRole(region.directory) else { return }
+        start.keepShim()
+        try start.become(role, isSuccessor: true)
     }
 
     private func startDetached() throws {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Glibc
 internal import Region
 
 /// Re-executes this process in its machine's role in a multi-machine region: supervisor or host.
@@ -22,4 +23,7 @@ struct MachineStart {
         for (name, value) in programs.arguments { if let value { arguments += [name, value] } }
         try ChildProcess.become(Executable.path(), arguments: arguments)
     }
+
+    /// Has the next role use the shim that this process has installed. The built one may be newer by now, or gone.
+    func keepShim() { setenv("BOREALIS_SHIM", region.directory.shim, 1) }
 }

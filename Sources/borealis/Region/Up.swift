@@ -66,7 +66,7 @@ struct Up: ParsableCommand {
         let supervisor: Supervisor
         do {
             supervisor = try Supervisor(
-                options, executable: try Executable.path(), environment: ProcessInfo.processInfo.environment,
+                options, executable: Executable.path(), environment: ProcessInfo.processInfo.environment,
                 logger: logger)
             try supervisor.start()
         } catch let error as Superseded {
@@ -100,6 +100,7 @@ struct Up: ParsableCommand {
         guard let error = superseded else { return }
         logger.warning("\(error)")
         try supervisor.retire()
+        start.keepShim()
         try start.become(.host)
     }
 

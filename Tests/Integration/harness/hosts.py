@@ -4,7 +4,7 @@
 import signal
 import threading
 
-from .region import children, free_port, is_alive, kill, until
+from .region import BOREALIS, children, free_port, is_alive, kill, until
 
 ADDRESSES = {"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
 
@@ -13,9 +13,9 @@ class Machines:
     """Zone a runs the supervisor initially. `by_zone` holds the data directories, which are removed after the module.
     """
 
-    def __init__(self, make_region, *arguments, addresses=ADDRESSES, launcher=lambda zone: ()):
+    def __init__(self, make_region, *arguments, addresses=ADDRESSES, launcher=lambda zone: (), program=BOREALIS):
         self.addresses = addresses
-        self.by_zone = {zone: make_region(layout="zones", launcher=launcher(zone)) for zone in "abc"}
+        self.by_zone = {zone: make_region(layout="zones", launcher=launcher(zone), program=program) for zone in "abc"}
         self.region = self.by_zone["a"]
         arguments = ["--api-port", free_port(), *arguments]
         # Allocated last, because the machines also use the ports that follow it.
