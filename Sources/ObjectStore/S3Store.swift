@@ -19,7 +19,6 @@ struct S3Store: ObjectStore {
     /// Backoff totals 3 s for objects, since a caller may be waiting. Files get 26 s, because there are many and a
     /// restore starts over if one fails.
     private static let attempts = (objects: 6, files: 9)
-    private static let timeout = TimeAmount.seconds(60)
     /// Files take at most half of the client's eight connections to a server, so that other requests get through.
     private static let uploads = DispatchSemaphore(value: 4)
 
@@ -205,11 +204,7 @@ struct S3Store: ObjectStore {
         let request = try HTTPClient.Request(
             url: bucket.server + path + (text.isEmpty ? "" : "?\(text)"), method: method,
             headers: HTTPHeaders(message.headers.map { ($0.name, $0.value) } + headers), body: body?.body)
-        // Extend the timeout by the time that the file would take on a slow link.
-        let seconds = if case .file(let file) = body { file.length >> 18 } else { Int64(0) }
-        let answer = try Self.client.execute(
-            request: request, deadline: .now() + Self.timeout + .seconds(seconds)
-        ).wait()
+        let answer = try Transfer.run(request, on: Self.client)
         let content = answer.body ?? ByteBuffer()
         guard (200..<300).contains(answer.status.code) else {
             let text = String(buffer: content)

@@ -12,6 +12,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import sqlite3
 import threading
 import time
@@ -287,6 +288,40 @@ def test_a_strict_bucket(make_region, monkeypatch):
                 connection.execute(f"CREATE TABLE {name} AS SELECT 1")
             region.command("backup", "create", name, timeout=60)
         assert query(restore(region, "again", "--snapshot", "second"), "SELECT * FROM first, second") == (1, 1)
+        region.down()
+    finally:
+        server.shutdown()
+
+
+@pytest.mark.long
+def test_a_slow_upload_is_not_given_up(make_region, monkeypatch):
+    """The first large object takes a minute and a half, but never stalls for a minute."""
+    s3, first, uploads = create_backend_app("s3"), threading.Lock(), []
+
+    @werkzeug.Request.application
+    def slow(request):
+        is_large = (request.content_length or 0) > 1 << 20
+        if is_large:
+            uploads.append(request.path)
+        pause = 45 if is_large and first.acquire(blocking=False) else 0
+        time.sleep(pause)
+        content = request.get_data()
+        time.sleep(pause)
+        return werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
+
+    assert werkzeug.Client(s3).put("/slow").status_code == 200
+    server = werkzeug.serving.make_server("127.0.0.1", free_port(), slow, threaded=True)
+    # Keeps both sides' buffers too small for the object.
+    server.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+    server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
+    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
+    try:
+        region = make_region(arguments=["--no-api", "--backups", f"s3://slow?endpoint=http://127.0.0.1:{server.port}"])
+        region.up()
+        region.command("backup", "create", "first")
+        assert uploads and len(uploads) == len(set(uploads)), uploads
         region.down()
     finally:
         server.shutdown()
