@@ -3,6 +3,7 @@
 
 import contextlib
 import signal
+import subprocess
 import time
 
 import psycopg
@@ -220,6 +221,33 @@ def test_master_password(api, postgres, maria):
         api.wait("db_cluster_available", DBClusterIdentifier=name)
         assert ask(api, name, "SELECT 1") == 1
         assert "Reset master credentials." in api.messages(name, "db-cluster")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
+def test_no_password_is_sent_to_an_engine_with_a_foreign_certificate(api, engine):
+    name = api.create(engine, DatabaseName="shop")
+    directory = api.region.directory / f"instances/{name}-1/engine"
+    certificate, key = directory / "server.pem", directory / "server.key"
+    issued = {path: path.read_bytes() for path in (certificate, key)}
+    host = api.instance(f"{name}-1")["Endpoint"]["Address"]
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=impostor", "-addext",
+         f"subjectAltName=IP:{host}", "-out", certificate, "-keyout", key], check=True, capture_output=True)
+    ask(api, name, "FLUSH SSL" if engine == "aurora-mysql" else "SELECT pg_reload_conf()")
+    api.rds.modify_db_cluster(DBClusterIdentifier=name, MasterUserPassword="Another#1", ApplyImmediately=True)
+    if engine == "aurora-mysql":
+        log = api.region.directory / "logs/control.log"
+        until("the control plane refuses the engine", lambda: "TLS/SSL error" in log.read_text(), 20)
+        for path, content in issued.items():
+            path.write_bytes(content)
+        ask(api, name, "FLUSH SSL")
+    api.wait("db_cluster_available", DBClusterIdentifier=name)
+    if engine == "aurora-postgresql":
+        # The password was set through the socket, without being tried first.
+        assert "password authentication failed" not in (directory / "postgres.log").read_text()
+    assert ask(api, name, "SELECT 1", password="Another#1") == 1
+    api.delete(name)
 
 
 def test_a_lost_master_password_can_be_reset(api, postgres):

@@ -80,8 +80,7 @@ actor MetricWatch {
         for cluster in observed {
             guard let offer = offers.offer(cluster.engine, cluster.majorVersion) else { continue }
             for instance in cluster.instances where instance.isAvailable {
-                let session = EngineSession(offer: offer, url: instance.url, socketDirectory: instance.socketDirectory)
-                sessions.append((instance.id, session))
+                sessions.append((instance.id, EngineSession(instance, offer: offer)))
             }
         }
         return await withTaskGroup(of: MetricReading?.self) { group in

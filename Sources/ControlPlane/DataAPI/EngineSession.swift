@@ -26,6 +26,15 @@ struct EngineSession: Sendable {
     let url: String
     /// The directory of PostgreSQL's socket, if any. It needs no password, so it works even if a user has changed that.
     let socketDirectory: String?
+    /// The CA that must have issued the engine's certificate. Otherwise an impostor could ask for the password.
+    let authorityFile: String
+
+    init(_ instance: ObservedCluster.Instance, offer: EngineOffer) {
+        self.offer = offer
+        url = instance.url
+        socketDirectory = instance.socketDirectory
+        authorityFile = instance.authorityFile
+    }
 
     var kind: EngineKind { offer.kind }
 
@@ -53,7 +62,7 @@ struct EngineSession: Sendable {
                 ],
                 environment: [
                     "PGPASSWORD": password, "PGCONNECT_TIMEOUT": Self.connectSeconds,
-                    "PGOPTIONS": Self.postgresOptions,
+                    "PGOPTIONS": Self.postgresOptions, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": authorityFile,
                 ], input: sql
             ).text()
         case .mariadb:
@@ -65,7 +74,7 @@ struct EngineSession: Sendable {
                     "--no-defaults", "--binary-mode", "--batch", "--skip-column-names",
                     "--connect-timeout=\(Self.connectSeconds)",
                     "--init-command=\(Self.mariaOptions)", "--protocol=tcp", "--host=\(host)", "--port=\(port)",
-                    "--ssl", "--user=\(parts.user ?? "")",
+                    "--ssl-ca=\(authorityFile)", "--ssl-verify-server-cert", "--user=\(parts.user ?? "")",
                 ],
                 environment: ["MYSQL_PWD": password], input: sql
             ).text()
@@ -84,7 +93,8 @@ struct EngineSession: Sendable {
         return try link.rows(sql).map { row in row.map { $0 ?? "" } }
     }
 
-    /// Whether the master user can log in with this password.
+    /// Whether the master user can log in with this password. Always false for a PostgreSQL without TLS, which is on
+    /// this machine and can be given the password again through its socket.
     func accepts(password: String) -> Bool { (try? run("SELECT 1;", password: password)) != nil }
 
     /// Creates a database if it does not exist.

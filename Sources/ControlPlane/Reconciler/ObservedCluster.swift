@@ -15,6 +15,8 @@ package struct ObservedCluster: Sendable {
         package var url: String
         /// For PostgreSQL on this machine: the directory of the socket that admits the master user without a password.
         package var socketDirectory: String?
+        /// The certificate of the CA that issues the engine's.
+        package var authorityFile = ""
         package var reason: String?
         /// The role according to the metadata. The process may not have assumed it yet.
         package var role = Role.writer

@@ -396,7 +396,7 @@ package actor Reconciler {
 
     func session(_ cluster: ClusterRecord, _ found: ObservedCluster.Instance) -> EngineSession? {
         guard found.isAvailable, let offer = offers.offer(for: cluster) else { return nil }
-        return EngineSession(offer: offer, url: found.url, socketDirectory: found.socketDirectory)
+        return EngineSession(found, offer: offer)
     }
 }
 

@@ -94,6 +94,7 @@ struct LocalDataPlane: DataPlane {
         if instance.machine == nil {
             observed.socketDirectory = PostgresEngine.socketDirectory(in: directory.engine(instance.id))
         }
+        observed.authorityFile = directory.authorityFile
         observed.role = role
         observed.host = instance.host ?? ""
         observed.port = instance.port
