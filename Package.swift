@@ -79,6 +79,7 @@ let package = Package(
         .systemLibrary(name: "CLZ4", providers: [.apt(["liblz4-dev"])]),
         .systemLibrary(name: "COpenSSL", providers: [.apt(["libssl-dev"])]),
         .target(name: "Locks", dependencies: [nioLocks], swiftSettings: hotPath),
+        .target(name: "Threads", dependencies: ["CBorealis"], swiftSettings: house),
         .target(name: "Files", swiftSettings: house),
         // Vocabulary.
         .target(name: "VolumeModel", swiftSettings: hotPath),
@@ -122,13 +123,13 @@ let package = Package(
             name: "StorageNode",
             dependencies: [
                 "SegmentCore", "LayerCore", "LayerStore", "NamespaceCore", "LogWire", "StorageWire", "Keyring",
-                "VolumeModel", "Locks", "CBorealis", "COpenSSL", "Files", nioCore, nioPosix, logging,
+                "VolumeModel", "Locks", "Threads", "CBorealis", "COpenSSL", "Files", nioCore, nioPosix, logging,
             ], swiftSettings: hotPath),
         .target(
             name: "VolumeDriver",
             dependencies: [
                 "QuorumCore", "SegmentCore", "NamespaceCore", "LogWire", "StorageWire", "StorageNode", "LayerCore",
-                "LayerStore", "Keyring", "VolumeModel", "Locks", "CBorealis", "Files", nioCore, logging,
+                "LayerStore", "Keyring", "VolumeModel", "Locks", "Threads", "CBorealis", "Files", nioCore, logging,
             ], swiftSettings: hotPath),
         .target(
             name: "ObjectStore",
@@ -154,7 +155,7 @@ let package = Package(
             dependencies: [
                 "AWSProtocol", "Backup", "ObjectStore", "Endpoints", "Engines", "StorageNode", "VolumeDriver",
                 "NamespaceCore", "LogWire", "Keyring", "PostgresWire", "ProxyCore", "VolumeModel", "NetworkModel",
-                "CBorealis", "Files", nioCore, x509, asn1, crypto, grdb, logging,
+                "CBorealis", "Files", "Threads", nioCore, x509, asn1, crypto, grdb, logging,
             ], swiftSettings: management),
         .target(
             name: "SQLClient", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "Engines", nioCore],
@@ -163,15 +164,15 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                "Files", "ClientText", hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes,
-                httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
+                "Files", "Threads", "ClientText", hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle,
+                httpTypes, httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
             ], swiftSettings: management),
         // Programs.
         .executableTarget(
             name: "borealis",
             dependencies: [
                 "Region", "Proxy", "ControlPlane", "Endpoints", "Engines", "StorageNode", "Keyring", "NetworkModel",
-                "VolumeModel", "Files", arguments, logging, metrics,
+                "VolumeModel", "Files", "Threads", arguments, logging, metrics,
             ],
             swiftSettings: management,
             // Code can be mapped on huge pages only if its address and its offset in the file are aligned alike.
@@ -235,7 +236,7 @@ let package = Package(
             name: "VolumeTests",
             dependencies: [
                 "Backup", "CBorealis", "Keyring", "LayerCore", "LayerStore", "LogWire", "NamespaceCore", "ObjectStore",
-                "SegmentCore", "StorageNode", "StorageWire", "VolumeDriver", "VolumeModel", "Files", crypto,
+                "SegmentCore", "StorageNode", "StorageWire", "VolumeDriver", "VolumeModel", "Files", "Threads", crypto,
                 memoryLogging, logging, nioCore,
             ]),
     ]

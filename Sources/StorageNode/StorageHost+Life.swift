@@ -7,6 +7,7 @@ internal import Locks
 internal import Logging
 internal import SegmentCore
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Start-up, shutdown and periodic work.

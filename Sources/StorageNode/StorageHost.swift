@@ -11,6 +11,7 @@ package import Logging
 package import NIOCore
 package import SegmentCore
 internal import Synchronization
+internal import Threads
 package import VolumeModel
 
 /// The storage nodes of one process: their segments, the journal they share, and who they talk to.

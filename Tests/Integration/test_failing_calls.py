@@ -6,13 +6,15 @@ Afterwards the region must recover by itself, with every acknowledged commit and
 
 import contextlib
 import json
+import time
 
 import psycopg
 import pytest
 
 from harness.bank import SETTINGS
 from harness.chaos import Torture
-from harness.failing_calls import FailingCalls, failing, failing_fetches, needs_tracing
+from harness.cluster import wait_all
+from harness.failing_calls import FailingCalls, failing, failing_fetches, needs_tracing, without_threads
 from harness.region import free_port, kill, until
 
 
@@ -118,3 +120,20 @@ def test_a_failed_fetch_of_the_wal_does_not_end_recovery(make_region):
         until("a fetch fails", lambda: "cannot store a fetched block" in (instance / "engine/postgres.log").read_text())
     with region.connect() as connection:
         assert connection.execute("SELECT count(*) FROM t").fetchone() == (4000,)
+
+
+@pytest.mark.long
+@needs_tracing
+def test_an_endpoint_outlasts_a_shortage_of_threads(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--readers", 1)
+    [url] = [endpoint["url"] for endpoint in wait_all(region, 2)["endpoints"] if endpoint["kind"] == "writer"]
+    with without_threads(region.process("endpoint")):
+        time.sleep(1)  # It needs a thread four times a second.
+    region.command("failover")
+
+    def reaches_the_writer():
+        with contextlib.suppress(psycopg.OperationalError), psycopg.connect(url, connect_timeout=2) as connection:
+            return connection.execute("SELECT NOT pg_is_in_recovery()").fetchone()[0]
+    until("the endpoint has followed", reaches_the_writer)
+    assert "cannot start a thread" in (region.directory / "logs/endpoint.log").read_text()

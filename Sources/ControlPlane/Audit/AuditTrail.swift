@@ -3,6 +3,7 @@
 internal import Foundation
 package import Logging
 internal import Synchronization
+internal import Threads
 
 /// Records who called the API, when, from where and with what result: one record per response, in the region's files.
 ///
@@ -29,7 +30,7 @@ package final class AuditTrail: Sendable {
         self.hasReads = hasReads
         self.logger = logger
         writer = Mutex(AuditWriter(log))
-        Thread.detachNewThread { [self] in writeAll() }
+        startThread("audit") { [self] in writeAll() }
     }
 
     package func note(_ record: AuditRecord) {

@@ -5,6 +5,7 @@ internal import Foundation
 internal import Glibc
 package import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Serves `AdminRequest`s on a Unix socket that only the data directory's owner can open, or to one other machine.
 ///
@@ -34,7 +35,7 @@ package final class AdminServer: Sendable {
         self.handler = handler
         self.open = open
         places = DispatchSemaphore(value: connectionsMax)
-        Thread.detachNewThread { [self] in acceptAll() }
+        startThread("accept") { [self] in acceptAll() }
     }
 
     package convenience init(path: String, handler: @escaping Handler) throws {
@@ -73,7 +74,7 @@ package final class AdminServer: Sendable {
     private func acceptAll() {
         while !stopped.load(ordering: .acquiring), let descriptor = LineSocket.accept(listener) {
             places.wait()
-            Thread.detachNewThread { [self] in
+            startThread("admin") { [self] in
                 if let client = open(descriptor) { serve(client) }
                 places.signal()
             }

@@ -4,6 +4,7 @@ internal import Backup
 internal import Foundation
 internal import Keyring
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Snapshots: restore points that are kept because they are named.
@@ -64,7 +65,7 @@ extension Backups {
             return request
         }
         guard let new else { return }
-        Thread.detachNewThread { [self] in
+        startThread("snapshot") { [self] in
             do { try makeSnapshot(name, new, atLeast: lsn) } catch {
                 state.withLock { state in
                     if state.requests[name]?.number == new.number { state.requests[name]?.trouble = "\(error)" }

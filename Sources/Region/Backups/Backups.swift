@@ -9,6 +9,7 @@ internal import Logging
 internal import ObjectStore
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 
@@ -151,7 +152,7 @@ final class Backups: Sendable {
                 return isDue
             }
             guard isDue else { continue }
-            Thread.detachNewThread { [self] in
+            startThread("backup") { [self] in
                 bx_thread_is_background()
                 _ = try? makePoint(of: cluster, atLeast: end ?? .zero, isPinned: false)
             }

@@ -3,6 +3,7 @@
 internal import Files
 internal import Foundation
 internal import Synchronization
+internal import Threads
 
 /// How the disk of a machine's data directory has failed.
 package enum DiskTrouble: Codable, Sendable, Equatable, CustomStringConvertible {
@@ -47,7 +48,7 @@ final class DiskProbe: Sendable {
     }
 
     private func repeatForever(_ body: @escaping @Sendable () -> Void) {
-        Thread.detachNewThread {
+        startThread("probe") {
             while true {
                 body()
                 sleep(Self.intervalSeconds)

@@ -5,6 +5,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Promotes a host to supervisor after the supervisor's machine is lost.
 ///
@@ -65,7 +66,7 @@ struct Election: Sendable {
         let tally = Tally()
         for host in others {
             let line = HostLine(host, context, from: directory, in: nil)
-            Thread.detachNewThread { tally.ask(line, for: claim) }
+            startThread("election") { tally.ask(line, for: claim) }
         }
         waitUntil {
             tally.answer.withLock { Succession.isEnough($0.votes) || $0.votes + $0.refusals.count == others.count }

@@ -8,6 +8,7 @@ internal import Glibc
 package import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// The agent behind `borealis host`: runs one zone's processes as directed by the region's supervisor.
 ///
@@ -157,14 +158,14 @@ package final class HostAgent: Sendable {
         let remote = try AdminServer(at: invitation.address, context, peer: HostLine.supervisor) {
             [self] request, emit in try answer(request, emit: emit)
         }
-        Thread.detachNewThread { [directory] in
+        startThread("logs") { [directory] in
             while true {
                 LogFile.rotateAll(in: "\(directory.path)/logs")
                 sleep(HostAgent.logSeconds)
             }
         }
         disk.start(in: directory)
-        Thread.detachNewThread { [self] in watchSupervisor() }
+        startThread("supervisor") { [self] in watchSupervisor() }
         logger.notice(
             "the host is listening", metadata: ["zone": "\(invitation.zone)", "address": "\(invitation.address)"])
         return [local, remote]

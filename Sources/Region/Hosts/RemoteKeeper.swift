@@ -4,6 +4,7 @@ internal import Foundation
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Keeps a process running on a host.
 ///
@@ -62,7 +63,7 @@ final class RemoteKeeper: RoleKeeper {
     var client: AdminClient { AdminClient(host.line, role: role) }
 
     func start() {
-        Thread.detachNewThread { [self] in
+        startThread("keeper") { [self] in
             while !state.withLock({ $0.isStopping }) {
                 let seen = host.news.value
                 let trouble: String?

@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// The supervisor's view of a machine that runs `borealis host`, based on the reports that it sends twice a second.
@@ -51,7 +52,7 @@ final class RemoteMachine: Machine {
     ///
     /// - Parameter superseded: called if the host reports that another machine has taken over the region
     func start(superseded: @escaping @Sendable (Superseded) -> Void) {
-        Thread.detachNewThread { [self] in watch(superseded) }
+        startThread("host") { [self] in watch(superseded) }
     }
 
     private func watch(_ superseded: (Superseded) -> Void) {

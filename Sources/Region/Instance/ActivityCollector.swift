@@ -8,6 +8,7 @@ internal import Glibc
 package import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Tails an engine's activity file into the instance's spool.
 ///
@@ -65,8 +66,7 @@ package final class ActivityCollector: Sendable {
 
     /// Collects in the background until `stop`.
     package func start() {
-        Thread.detachNewThread { [self] in
-            bx_thread_begins("activity")
+        startThread("activity") { [self] in
             while !isOver.wait(Self.interval) { collect() }
         }
     }

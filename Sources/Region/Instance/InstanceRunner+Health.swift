@@ -5,12 +5,13 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 
 /// Watching the driver and the engine, and ending the engine if either cannot go on.
 extension InstanceRunner {
     func watch(_ driver: VolumeDriver) {
-        Thread.detachNewThread { [self] in
+        startThread("driver") { [self] in
             let reason = driver.waitUntilFailed()
             let (isLoss, process) = state.withLock { state -> (Bool, ChildProcess?) in
                 guard state.driver === driver, !state.isStopping else { return (false, nil) }
@@ -35,7 +36,7 @@ extension InstanceRunner {
                     continue
                 }
                 if becomeAvailable(process), engine.settings.replication != nil {
-                    Thread.detachNewThread { [self] in tend(process) }
+                    startThread("tend") { [self] in tend(process) }
                 }
                 for log in EngineLog.allCases { LogFile.rotate(log.path(in: engine.settings.directory)) }
                 watchDurability(of: process)

@@ -5,6 +5,7 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 
 /// Filling a volume from a backup: what `initdb` does for a new database, `borealis fill` does with the files of an old
@@ -65,7 +66,7 @@ extension InstanceRunner {
     private func recover(_ launch: Launch, _ attachment: Attachment, alternative: String?) throws {
         state.withLock { $0.progress = "the engine is recovering the data" }
         let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
-            Thread.detachNewThread { [self] in endIfItServes(process, root: attachment.root) }
+            startThread("restore") { [self] in endIfItServes(process, root: attachment.root) }
         }
         try killLeftovers()
         guard exit == .code(0) else {

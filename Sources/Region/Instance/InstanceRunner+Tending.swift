@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 
@@ -110,7 +111,7 @@ extension InstanceRunner {
             // The count would be stale by the next attempt, which may come much later.
             state.withLock { $0.tending.answering = nil }
         }
-        Thread.detachNewThread { [self] in
+        startThread("nodes") { [self] in
             while !isOver.wait(Self.beatInterval) { countAnsweringNodes(within: 5000, unless: isOver) }
         }
         return try attach()
@@ -339,7 +340,7 @@ extension InstanceRunner {
             return (mark, state.tending.files.created(before: mark.checkpoint), driver)
         }
         guard let (mark, created, driver) = found else { return }
-        Thread.detachNewThread { [self] in
+        startThread("read-point") { [self] in
             do { try driver.moveReadPoint(to: LSN(mark.vdl), createdBelow: created) } catch {
                 logger.info("cannot move the read point", metadata: ["instance": "\(role.id)", "error": "\(error)"])
             }

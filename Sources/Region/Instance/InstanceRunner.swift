@@ -7,6 +7,7 @@ package import Keyring
 package import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 package import VolumeDriver
 internal import VolumeModel
 
@@ -121,7 +122,7 @@ package final class InstanceRunner: Sendable {
             logger.warning("cannot open a port to verify IAM tokens", metadata: ["instance": "\(role.id)"])
         }
         responder?.start { [weak self] user, password in self?.admits(user, password) ?? false }
-        Thread.detachNewThread { [self] in
+        startThread("instance") { [self] in
             run()
             responder?.stop()
             state.withLock { if $0.phase != .failed { $0.phase = .stopped } }
@@ -285,7 +286,7 @@ package final class InstanceRunner: Sendable {
         guard let process else { return }
         process.signal(engine.stopSignal)
         guard isStarting else { return }
-        Thread.detachNewThread {
+        startThread("deadline") {
             waitUntil(timeout: .milliseconds(Self.startingMilliseconds)) { process.poll() != nil }
             process.signal(SIGKILL)
         }
@@ -442,7 +443,7 @@ package final class InstanceRunner: Sendable {
         let mount = mount(attachment)
         let launch = try role.origin.map { try restoration($0, mount) } ?? engine.creation(mount)
         let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
-            if role.origin != nil { Thread.detachNewThread { [self] in followRestoration(process) } }
+            if role.origin != nil { startThread("restore") { [self] in followRestoration(process) } }
         }
         try killLeftovers()
         // A killed restore leaves up to a whole backup in staging, and may have been killed for lack of space.
@@ -506,7 +507,7 @@ package final class InstanceRunner: Sendable {
         let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
             state.withLock { $0.enginePid = process.pid }
             collector?.start()
-            Thread.detachNewThread { [self] in watchHealth(of: process, root: attachment.root) }
+            startThread("health") { [self] in watchHealth(of: process, root: attachment.root) }
             // Apply settings that changed after the configuration was written but before the engine was running.
             guard self.engine.settings != engine.settings else { return }
             do { try tellEngine(changesSince: engine.settings) } catch {

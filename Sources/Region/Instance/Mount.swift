@@ -4,6 +4,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 internal import Synchronization
+internal import Threads
 
 /// A copy-on-write mount of a volume that lives as long as a command in the foreground.
 package enum Mount {
@@ -24,7 +25,7 @@ package enum Mount {
         logger.logLevel = .warning
         let failure = Failure()
         try RoleProcess.run(configurationPath: configurationPath, logger: logger) {
-            Thread.detachNewThread {
+            startThread("progress") {
                 follow(configuration.adminSocket, failure: failure, progress: progress, ready: ready)
             }
         }

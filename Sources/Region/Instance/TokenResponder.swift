@@ -5,6 +5,7 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Synchronization
+internal import Threads
 
 /// Answers the LDAP binds by which an instance's engine has IAM tokens checked, on a loopback port of its own.
 ///
@@ -37,11 +38,11 @@ package final class TokenResponder: Sendable {
     ///
     /// - Parameter admits: whether the password is valid for the user; called by several threads
     package func start(_ admits: @escaping @Sendable (_ user: String, _ password: Password) -> Bool) {
-        Thread.detachNewThread { [self] in
+        startThread("accept") { [self] in
             while let client = LineSocket.accept(descriptor) {
                 while clients.load(ordering: .relaxed) >= Self.clientsMax { usleep(Self.backlogMicroseconds) }
                 clients.add(1, ordering: .relaxed)
-                Thread.detachNewThread { [self] in
+                startThread("token") { [self] in
                     defer {
                         close(client)
                         clients.subtract(1, ordering: .relaxed)

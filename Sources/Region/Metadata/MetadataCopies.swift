@@ -7,6 +7,7 @@ internal import Glibc
 package import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Copies of the metadata beside the storage nodes, so that losing `metadata.sqlite` loses nothing.
 ///
@@ -75,7 +76,7 @@ package final class MetadataCopies: Sendable {
         isBegun = true
         for role in lastingRoles() + carriers.withLock({ Array($0.keys) }) {
             let isUnderWay = changed.withLock { $0.updateValue(true, forKey: role) != nil }
-            if !isUnderWay { Thread.detachNewThread { [self] in writeChanges(of: metadata, for: role) } }
+            if !isUnderWay { startThread("metadata") { [self] in writeChanges(of: metadata, for: role) } }
         }
         news.signal()
     }
@@ -138,7 +139,7 @@ package final class MetadataCopies: Sendable {
     func version() -> MetadataVersion? {
         let found = Mutex<MetadataVersion?>(nil)
         let isDone = Latch()
-        Thread.detachNewThread { [self] in
+        startThread("metadata") { [self] in
             let version = try? newest().map { try MetadataStore(path: $0.path, isReadOnly: true).version() }
             found.withLock { $0 = version }
             isDone.open()

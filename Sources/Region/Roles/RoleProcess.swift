@@ -8,6 +8,7 @@ internal import Keyring
 package import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 
@@ -251,7 +252,7 @@ package final class RoleProcess: Sendable {
             if how == .atOnce { runner.hurry() }
             return
         }
-        Thread.detachNewThread { [self] in
+        startThread("release") { [self] in
             if let how { runner.stop(how) } else { runner.stop() }
             if let next = takeSuccessor(of: runner) {
                 start(next, replacing: runner)

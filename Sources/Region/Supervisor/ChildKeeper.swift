@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Keeps one process of the region running: starts it, waits for it to exit, and restarts it after a backoff.
 ///
@@ -49,7 +50,7 @@ final class ChildKeeper: RoleKeeper {
     }
 
     func start() {
-        Thread.detachNewThread { [self] in
+        startThread("keeper") { [self] in
             run()
             ended.open()
         }

@@ -5,6 +5,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 internal import Synchronization
+internal import Threads
 
 /// Failover: giving a cluster a new writer.
 ///
@@ -90,7 +91,7 @@ extension Supervisor {
             return true
         }
         guard isDecided else { return }
-        Thread.detachNewThread { [self] in
+        startThread("failover") { [self] in
             stopOld(from, isPlanned: isPlanned)
             CrashPoint.pass("old-stopped")
             adoptAtOnce(target)
@@ -117,7 +118,7 @@ extension Supervisor {
         request.instance = id
         request.release = Release(milliseconds: isPlanned ? Self.handoverMilliseconds : 0, part: .writer)
         let (client, sent) = (client(ofInstance: id), request)
-        guard isPlanned else { return Thread.detachNewThread { _ = try? client.send(sent, timeoutSeconds: 5) } }
+        guard isPlanned else { return startThread("tell") { _ = try? client.send(sent, timeoutSeconds: 5) } }
         let end = ContinuousClock.now + .milliseconds(Self.handoverMilliseconds + 500)
         _ = try? client.send(sent, timeoutSeconds: Self.commandSeconds)
         waitUntil(timeout: end - .now, every: .milliseconds(5)) { heard(of: id) == nil }
@@ -144,9 +145,9 @@ extension Supervisor {
             "the new writer accepts connections",
             metadata: ["cluster": "\(cluster.id)", "writer": "\(failover.to)", "ms": "\(record.milliseconds ?? -1)"])
         for other in records where other.id != failover.to && other.isRunning {
-            Thread.detachNewThread { [self] in follow(other) }
+            startThread("follow") { [self] in follow(other) }
         }
-        Thread.detachNewThread { [setup] in try? setup.saveCopies() }
+        startThread("metadata") { [setup] in try? setup.saveCopies() }
     }
 
     /// Makes an instance a reader of the current writer. A frozen process is killed, unless an injected fault froze it.

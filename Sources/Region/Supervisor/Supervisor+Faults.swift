@@ -5,6 +5,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Fault injection on real processes.
@@ -189,7 +190,7 @@ extension Supervisor {
             frozen.withLock { _ = $0.remove(id) }
             // The instance may have missed a change of writer.
             guard !isEnding, let record = try setup.metadata.instance(id) else { continue }
-            Thread.detachNewThread { [self] in follow(record) }
+            startThread("follow") { [self] in follow(record) }
         }
     }
 

@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 extension Supervisor {
     private static let lookMilliseconds: Int32 = 5_000
@@ -22,7 +23,7 @@ extension Supervisor {
     /// supervisor just falls silent, because a host that still hears it would take part in no election.
     func lead(_ host: RemoteMachine) {
         farewells.enter()
-        Thread.detachNewThread { [self] in
+        startThread("heartbeat") { [self] in
             while !isSayingGoodbye.load(ordering: .acquiring), superseded == nil {
                 var sent = Heartbeat()
                 do {

@@ -4,6 +4,7 @@ internal import Engines
 internal import Foundation
 internal import Logging
 internal import Synchronization
+internal import Threads
 
 /// Telling processes which instances to run, and with which settings.
 extension Supervisor {
@@ -36,7 +37,7 @@ extension Supervisor {
 
     private func adoptOnceCopied(_ id: String) {
         guard memory.withLock({ $0.resuming.insert(id).inserted }) else { return }
-        Thread.detachNewThread { [self] in finishResuming(id) }
+        startThread("resume") { [self] in finishResuming(id) }
     }
 
     /// Starts an instance that is in `resuming`, as soon as the other machines know of its volume.
@@ -77,7 +78,7 @@ extension Supervisor {
             return memory.untold[process] != nil
         }
         guard !isAwaited else { return }
-        Thread.detachNewThread { [self] in
+        startThread("tell") { [self] in
             // Without a pause, a process that drops every connection would be called in a tight loop.
             usleep(100_000)
             waitUntil(every: .milliseconds(100)) {
@@ -110,7 +111,7 @@ extension Supervisor {
         do {
             guard let record = try wanted(id) else { return }
             try adopt(record, keyKnown: true)
-            if try wanted(id) == nil { Thread.detachNewThread { [self] in releaseUnlessWanted(id) } }
+            if try wanted(id) == nil { startThread("release") { [self] in releaseUnlessWanted(id) } }
         } catch {
             logger.error("cannot start or update an instance", metadata: ["instance": "\(id)", "error": "\(error)"])
         }

@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Pausing idle clusters, and resuming them when a client connects.
 ///
@@ -40,7 +41,7 @@ extension Supervisor {
         case .resume: try resume(cluster.id)
         case .pause:
             memory.withLock { _ = $0.pausing.insert(cluster.id) }
-            Thread.detachNewThread { [self] in pause(cluster, records) }
+            startThread("pause") { [self] in pause(cluster, records) }
         }
         return cluster.isPaused
     }
@@ -160,7 +161,7 @@ extension Supervisor {
                 memory.resuming.insert(record.id)
             }
         }
-        defer { for record in records { Thread.detachNewThread { [self] in startAgain(record) } } }
+        defer { for record in records { startThread("resume") { [self] in startAgain(record) } } }
         try setup.saveRoles()
     }
 

@@ -5,6 +5,7 @@ internal import Foundation
 internal import Keyring
 internal import Logging
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 
@@ -103,7 +104,7 @@ extension Supervisor {
         let request = "undo-\(upgrade.id)"
         guard claimTurn(of: request, in: cluster.id, as: .upgrading) == nil else { return }
         upgrade.failure = reason
-        Thread.detachNewThread { [self, upgrade] in
+        startThread("upgrade") { [self, upgrade] in
             defer { memory.withLock { $0.exchanging[cluster.id] = nil } }
             do {
                 guard try self.cluster(cluster.id).volume == cluster.volume else { return }

@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Monitoring the processes that run instances. Each reports its instances' status on every change and twice a second.
 ///
@@ -56,7 +57,7 @@ extension Supervisor {
 
     /// Watches one process until the region stops or the process's keeper is removed.
     func watchProcess(_ keeper: any RoleKeeper) {
-        Thread.detachNewThread { [self] in
+        startThread("watch") { [self] in
             while !isEnding, isKept(keeper) {
                 defer { usleep(10_000) }
                 memory.withLock { $0.asked[keeper.role] = .now }
@@ -175,7 +176,7 @@ extension Supervisor {
         if let (status, ago) = heard(of: writer), status.watch.isFenced == true, ago < Self.commonSilence,
             records.count == 1 || status.watch.lost == nil
         {
-            Thread.detachNewThread { [self] in adoptAtOnce(writer) }
+            startThread("adopt") { [self] in adoptAtOnce(writer) }
         }
         guard cluster.state == .available else { return try look(atUnfilled: cluster, records) }
         guard try !lookAfterPause(of: cluster, records) else { return }
@@ -185,7 +186,7 @@ extension Supervisor {
         } else {
             for record in records where isMiscast(record, writer: writer) {
                 logger.notice("an instance has the wrong part", metadata: ["instance": "\(record.id)"])
-                Thread.detachNewThread { [self] in adoptAtOnce(record.id) }
+                startThread("adopt") { [self] in adoptAtOnce(record.id) }
             }
         }
         startMissing(records, of: cluster)
@@ -225,14 +226,14 @@ extension Supervisor {
         let heirs = records.filter { $0.isRunning && $0.id != former && !isDown(zone: $0.zone) }
         guard let heir = heirs.min(by: { $0.tier < $1.tier }) else { return }
         try failOver(cluster, to: heir.id, reason: "its machine is lost", isPlanned: false)
-        Thread.detachNewThread { [self] in releaseUnlessWanted(writer.id) }
+        startThread("release") { [self] in releaseUnlessWanted(writer.id) }
     }
 
     private func startMissing(_ records: [InstanceRecord], of cluster: ClusterRecord) {
         guard setup.keyObstacle(to: cluster) == nil else { return }
         for record in records where isMissed(record) {
             logger.notice("an instance is missing from its process", metadata: ["instance": "\(record.id)"])
-            Thread.detachNewThread { [self] in adoptAtOnce(record.id) }
+            startThread("adopt") { [self] in adoptAtOnce(record.id) }
         }
     }
 
@@ -279,7 +280,7 @@ extension Supervisor {
             memory.told[cluster.id] = .now
             return true
         }
-        if isDue { Thread.detachNewThread { [self] in adoptAtOnce(failover.to) } }
+        if isDue { startThread("adopt") { [self] in adoptAtOnce(failover.to) } }
     }
 
     private func tell(_ mark: StreamMark, to cluster: String, _ records: [InstanceRecord]) {
@@ -293,7 +294,7 @@ extension Supervisor {
         request.mark = ClusterMark(cluster: cluster, mark: mark)
         for role in Set(records.map { process(of: $0.id) }) where memory.withLock({ $0.heard[role] }) != nil {
             let (client, request) = (client(ofRole: role), request)
-            Thread.detachNewThread { _ = try? client.send(request, timeoutSeconds: 5) }
+            startThread("tell") { _ = try? client.send(request, timeoutSeconds: 5) }
         }
     }
 

@@ -8,6 +8,7 @@ internal import Keyring
 package import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Runs a region: prepares the directory, keeps the layout's processes running locally and on hosts, and serves the
@@ -200,7 +201,7 @@ package final class Supervisor: Sendable {
     /// Stops an instance's process in the background. Its keeper remains until the process has exited.
     func endProcess(_ role: String) {
         guard let keeper = keeper(ofRole: role), keeper.beginEnd() else { return }
-        Thread.detachNewThread { [self] in
+        startThread("stop") { [self] in
             keeper.stop(timeoutSeconds: Self.instanceStopSeconds)
             forget(keeper)
         }
@@ -223,26 +224,26 @@ package final class Supervisor: Sendable {
         }
         for host in hosts.values {
             host.start { [self] error in makeWay(for: error) }
-            Thread.detachNewThread { [self] in tidy(host) }
-            Thread.detachNewThread { [self] in resignWhileDiskFails(to: host) }
+            startThread("tidy") { [self] in tidy(host) }
+            startThread("disk") { [self] in resignWhileDiskFails(to: host) }
             lead(host)
         }
         if !hosts.isEmpty {
             disk.start(in: directory)
-            Thread.detachNewThread { [self] in watchControlState() }
+            startThread("control") { [self] in watchControlState() }
         }
         try startKeepers()
         for keeper in volumeKeepers { watchProcess(keeper) }
-        Thread.detachNewThread { [setup] in setup.announceNetwork() }
-        Thread.detachNewThread { [self] in watchClusters() }
-        Thread.detachNewThread { [self] in watchCreation() }
-        Thread.detachNewThread { [self] in watchNodes() }
-        Thread.detachNewThread { [self] in watchVolumes() }
-        Thread.detachNewThread { [self] in watchBackups() }
-        Thread.detachNewThread { [self] in watchOldBackups() }
-        Thread.detachNewThread { [self] in watchKeys() }
-        Thread.detachNewThread { [self] in watchLogs() }
-        Thread.detachNewThread { [self] in watchAwaited() }
+        startThread("network") { [setup] in setup.announceNetwork() }
+        startThread("clusters") { [self] in watchClusters() }
+        startThread("creation") { [self] in watchCreation() }
+        startThread("nodes") { [self] in watchNodes() }
+        startThread("volumes") { [self] in watchVolumes() }
+        startThread("backups") { [self] in watchBackups() }
+        startThread("old-backups") { [self] in watchOldBackups() }
+        startThread("keys") { [self] in watchKeys() }
+        startThread("logs") { [self] in watchLogs() }
+        startThread("awaited") { [self] in watchAwaited() }
     }
 
     /// The last supervisor may have ended between giving a cluster another volume and telling the hosts.
@@ -254,7 +255,7 @@ package final class Supervisor: Sendable {
                 keeper.start()
                 continue
             }
-            Thread.detachNewThread { [self] in
+            startThread("start") { [self] in
                 awaitMetadataCopy()
                 // A keeper has to run in order to be stopped.
                 if isEnding { keeper.hold(by: "shutdown") }

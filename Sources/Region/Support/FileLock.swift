@@ -4,6 +4,7 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Logging
+internal import Threads
 
 /// An exclusive flock(2) on a file that holds the owner's process id. Released on any kind of process exit.
 package final class FileLock: Sendable {
@@ -49,7 +50,7 @@ package final class FileLock: Sendable {
     /// region.
     func endProcessWhenLost(_ path: String, logger: Logger) {
         let held = FileIdentity(path)
-        Thread.detachNewThread { [weak self] in
+        startThread("lock") { [weak self] in
             while self != nil {
                 // Other errors, as from a failing disk, do not mean that the file is gone.
                 if FileIdentity(path).map({ $0 != held }) ?? (errno == ENOENT) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
+internal import Threads
 
 extension Sequence where Element: Sendable {
     /// Runs `body` for all elements concurrently, one thread each, and waits for all to finish.
@@ -8,7 +9,7 @@ extension Sequence where Element: Sendable {
         let done = DispatchGroup()
         for element in self {
             done.enter()
-            Thread.detachNewThread {
+            startThread("each") {
                 body(element)
                 done.leave()
             }

@@ -10,6 +10,7 @@ internal import NIOCore
 internal import SegmentCore
 internal import StorageWire
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// The background: the log becomes layers, and the journal is recycled.

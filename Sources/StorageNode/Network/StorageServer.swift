@@ -4,6 +4,7 @@ internal import CBorealis
 internal import Foundation
 internal import Logging
 internal import Synchronization
+internal import Threads
 
 /// Listens for drivers, peers and tools; each connection has a thread.
 final class StorageServer: Sendable {

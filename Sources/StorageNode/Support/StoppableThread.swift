@@ -1,17 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import CBorealis
-internal import Foundation
 internal import Synchronization
-
-/// Starts a thread that `top -H` shows by name. Whichever thread starts it, it has the process's file permissions and
-/// no higher priority than the process.
-package func startThread(_ name: String, _ body: @escaping @Sendable () -> Void) {
-    Thread.detachNewThread {
-        bx_thread_begins(name)
-        body()
-    }
-}
+internal import Threads
 
 /// A thread that is started, told to stop, and waited for.
 package final class StoppableThread: Sendable {

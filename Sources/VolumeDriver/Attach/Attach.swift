@@ -10,6 +10,7 @@ internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
 internal import StorageWire
+internal import Threads
 package import VolumeModel
 
 /// Attaching a volume as its writer or as a mount.

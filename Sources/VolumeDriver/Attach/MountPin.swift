@@ -5,6 +5,7 @@ internal import Locks
 internal import Logging
 internal import StorageNode
 internal import StorageWire
+internal import Threads
 internal import VolumeModel
 
 /// A mount's lease on the LSN that it reads at: the storage nodes keep the versions it needs as long as it lives.

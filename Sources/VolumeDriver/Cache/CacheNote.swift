@@ -4,6 +4,7 @@ internal import CBorealis
 internal import Foundation
 internal import Glibc
 internal import StorageNode
+internal import Threads
 internal import VolumeModel
 
 /// Written beside the local cache on a clean detach, to record that the cache matches the volume as of an LSN.

@@ -4,6 +4,7 @@ internal import ArgumentParser
 internal import Foundation
 internal import Region
 internal import StorageNode
+internal import Threads
 
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -179,7 +180,7 @@ struct BackupCommand: ParsableCommand {
 
         /// Reports the progress of the backup that the region takes before it replies.
         private static func tellOfBackup(of cluster: String, _ client: AdminClient, until isThere: Latch) {
-            Thread.detachNewThread {
+            startThread("progress") {
                 var last = ""
                 while !isThere.wait(.seconds(1)) {
                     let report = try? client.send(AdminRequest(.backups), timeoutSeconds: 10).backups

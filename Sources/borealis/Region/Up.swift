@@ -8,6 +8,7 @@ internal import Glibc
 internal import Logging
 internal import Region
 internal import StorageNode
+internal import Threads
 
 struct Up: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -79,7 +80,7 @@ struct Up: ParsableCommand {
         }
         if !background {
             let quiet = json
-            Thread.detachNewThread {
+            startThread("progress") {
                 let report = Self.follow(supervisor, quiet: quiet)
                 try? announce(report)
             }
@@ -91,7 +92,7 @@ struct Up: ParsableCommand {
             let scope = supervisor.leavesRegionRunning ? " this machine only" : ""
             Terminal.note("shutting down\(scope); ^C again to kill it")
         }
-        Thread.detachNewThread {
+        startThread("signals") {
             // When the terminal closes, the shell and the kernel each send a SIGHUP.
             while signals.wait() == SIGHUP {}
             _exit(130)

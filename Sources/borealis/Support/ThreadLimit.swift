@@ -3,7 +3,7 @@
 internal import Glibc
 internal import Region
 
-/// Foundation drops the work of a thread that it cannot create, so a region that runs out of threads hangs.
+/// A region that is out of threads waits for some to end, which with a very low limit is for ever.
 enum ThreadLimit {
     /// A region hung with a limit of 64. This leaves a margin for PostgreSQL's clients, which are a process each.
     private static let least: rlim_t = 256

@@ -34,6 +34,11 @@ def failing(pid, call, paths):
     return _tracing(pid, call, "error=EIO", paths, "--detach-on=execve")
 
 
+def without_threads(pid):
+    """Makes a process unable to create threads, as at the limit on processes."""
+    return _tracing(pid, "clone,clone3", "error=EAGAIN", [])
+
+
 def failing_fetches(region, path):
     """Fills the disk for each process that a region starts from now on, once it has stored four fetches in the file."""
     return _tracing(region.supervisor(), "pwrite64", "error=ENOSPC:when=5+", [path])

@@ -10,6 +10,7 @@ import StorageNode
 import StorageWire
 import Synchronization
 import Testing
+import Threads
 import VolumeModel
 
 /// Journal recycling, and nodes that are down or restarted meanwhile.

@@ -4,6 +4,7 @@ import CBorealis
 import Foundation
 import StorageNode
 import Testing
+import Threads
 
 @Suite struct ThreadTests {
     /// A field of the calling thread's status in /proc.
