@@ -152,9 +152,19 @@ static void *map_shared(void *at, size_t length, int protection, int flags, int 
     return map;
 }
 
+// A control group without huge pages, as in Kubernetes, may let the mapping succeed and raise SIGBUS at its first use.
+// If the mapping fails instead, both engines use normal pages. Linux before 5.14 cannot tell.
+static void *usable(void *map, size_t length, int flags) {
+    if (BX_LIKELY(!(flags & MAP_HUGETLB)) || map == MAP_FAILED) return map;
+    if (madvise(map, (size_t)getpagesize(), MADV_POPULATE_WRITE) == 0 || errno != EFAULT) return map;
+    munmap(map, length);
+    errno = ENOMEM;
+    return MAP_FAILED;
+}
+
 void *mmap64(void *at, size_t length, int protection, int flags, int fd, off64_t offset) {
     struct bx_fd *file = flags & MAP_ANONYMOUS ? NULL : bx_file_at(fd);
-    if (BX_LIKELY(!file)) return bx_real.mmap64(at, length, protection, flags, fd, offset);
+    if (BX_LIKELY(!file)) return usable(bx_real.mmap64(at, length, protection, flags, fd, offset), length, flags);
     int sharing = flags & MAP_TYPE;
     bool shared = sharing == MAP_SHARED || sharing == MAP_SHARED_VALIDATE;
     if (shared && (protection & PROT_WRITE)) {
@@ -167,6 +177,7 @@ void *mmap64(void *at, size_t length, int protection, int flags, int fd, off64_t
     return bx_real.mmap64(at, length, protection, flags, fd, offset);
 }
 void *mmap(void *at, size_t length, int protection, int flags, int fd, off_t offset) {
-    if (BX_LIKELY((flags & MAP_ANONYMOUS) || !bx_file_at(fd))) return bx_real.mmap(at, length, protection, flags, fd, offset);
+    if (BX_LIKELY((flags & MAP_ANONYMOUS) || !bx_file_at(fd)))
+        return usable(bx_real.mmap(at, length, protection, flags, fd, offset), length, flags);
     return mmap64(at, length, protection, flags, fd, offset);
 }

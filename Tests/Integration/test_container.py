@@ -3,6 +3,8 @@
 
 import contextlib
 import os
+import pathlib
+import re
 import signal
 import subprocess
 
@@ -88,6 +90,39 @@ def test_a_volume_that_kubernetes_has_opened_to_a_group(make_region):
 def test_root_that_cannot_change_accounts_is_told_so(make_region, launcher):
     refused = make_region(launcher=launcher.split()).command("up", "--detach", "--timeout", 20, check=False)
     assert refused.returncode != 0 and "run as an ordinary user" in refused.stderr, refused.stderr
+
+
+@pytest.fixture
+def group_without_huge_pages():
+    """A control group within this process's own."""
+    own = re.search(r"^0::/(.*)", pathlib.Path("/proc/self/cgroup").read_text(), re.MULTILINE)
+    mount = re.search(r"^\S+ (\S+) cgroup2 ", pathlib.Path("/proc/mounts").read_text(), re.MULTILINE)
+    with contextlib.ExitStack() as stack:
+        try:
+            parent = pathlib.Path(mount[1], own[1])
+            control = parent / "cgroup.subtree_control"
+            if "hugetlb" not in control.read_text():
+                control.write_text("+hugetlb")
+                stack.callback(control.write_text, "-hugetlb")
+            group = parent / f"borealis-{os.getpid()}"
+            group.mkdir()
+            stack.callback(group.rmdir)
+            (group / "hugetlb.2MB.max").write_text("0")
+        except (OSError, TypeError):
+            pytest.skip("needs the hugetlb controller")
+        yield group
+        until("the group is empty", lambda: not (group / "cgroup.procs").read_text())
+
+
+@pytest.mark.long
+def test_engines_that_are_allowed_no_huge_pages(make_region, group_without_huge_pages):
+    enter = f'echo $$ > {group_without_huge_pages}/cgroup.procs && exec "$@"'
+    region = make_region(launcher=["sh", "-c", enter, "sh"], arguments=["--no-api"])
+    try:
+        region.up("--engine", "both", "--mariadb-port", free_port())
+        assert [cluster["status"] for cluster in region.status()["clusters"]] == ["available"] * 2
+    finally:
+        region.destroy(keep=True)
 
 
 def test_an_account_without_a_name(make_region, public_program):

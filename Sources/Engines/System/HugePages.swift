@@ -19,6 +19,9 @@ package enum HugePages {
     /// - Returns: whether there is a limit above 0 now; raising it requires root
     package static func offer() -> Bool {
         if areOffered { return true }
+        // Larger pages, as on some ARM machines, would waste more memory than a small engine uses.
+        let size = KernelFile.text("/proc/meminfo").split(separator: "\n").first { $0.hasPrefix("Hugepagesize:") }
+        guard size?.hasSuffix(" 2048 kB") == true else { return false }
         let pages = ProcessInfo.processInfo.physicalMemory / 2 / (2 << 20)
         try? "\(pages)".write(toFile: limit, atomically: false, encoding: .ascii)
         return areOffered

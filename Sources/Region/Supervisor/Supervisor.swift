@@ -219,7 +219,7 @@ package final class Supervisor: Sendable {
             logger.notice(
                 """
                 no huge pages are available to speed up the engines \
-                (as root, run `sysctl vm.nr_overcommit_hugepages=N`; each is 2 MiB)
+                (as root, run `sysctl vm.nr_overcommit_hugepages=N` to allow N)
                 """)
         }
         for host in hosts.values {
