@@ -33,6 +33,14 @@ static int open_strictly(int dir, const char *path, int flags, mode_t mode) {
     return bx_real.openat(dir, path, flags, mode);
 }
 
+// The file table knows only inode numbers, which on another file system may be those of other files.
+static int check_device(const struct stat *st, const char *path) {
+    if (st->st_dev == bx.ring->file_device) return 0;
+    bx_complain("%s is on another file system than the volume's other files", path);
+    errno = EXDEV;
+    return -1;
+}
+
 // Tracks what an open returned. 1: the file was unlinked meanwhile, open again.
 static int take(int fd, int flags, const char *path, struct stat *st) {
     struct timespec pause = {0, 100000};
@@ -42,6 +50,7 @@ static int take(int fd, int flags, const char *path, struct stat *st) {
         if (fstat(fd, st) != 0) return -1;
         if (S_ISDIR(st->st_mode)) return bx_track(fd, BX_KIND_DIRECTORY, 0, st->st_ino, 0, 0);
         if (!S_ISREG(st->st_mode)) return 0;
+        if (check_device(st, path) != 0) return -1;
         if ((id = bx_table_find(st->st_ino, &slot))) return bx_track(fd, BX_KIND_FILE, bx_fd_flags(flags), st->st_ino, id, slot);
         if (st->st_nlink == 0) return 1;
         // Another thread or process has created the file but not yet entered it in the table.
@@ -60,7 +69,7 @@ static int create(int dir, const char *path, const char *relative, int flags, in
     int fd = open_strictly(dir, path, flags | O_CREAT | O_EXCL, mode);
     struct stat st;
     uint32_t slot;
-    if (fd >= 0 && (fstat(fd, &st) != 0 || bx_table_insert(st.st_ino, id, &slot) != 0 ||
+    if (fd >= 0 && (fstat(fd, &st) != 0 || check_device(&st, relative) != 0 || bx_table_insert(st.st_ino, id, &slot) != 0 ||
                     bx_track(fd, BX_KIND_FILE, bx_fd_flags(asked), st.st_ino, id, slot) != 0)) {
         int error = errno;
         bx_real.unlinkat(dir, path, 0);

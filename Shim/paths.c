@@ -155,6 +155,17 @@ static int canonical(int dir, const char *path, int flags, char *to, size_t room
 // Whether the last error is not the path's fault, so that the caller's own call might succeed.
 static bool is_transient(void) { return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO; }
 
+// Classifies the path that the kernel has resolved, in place of the lexical one. No link of the volume leads out of it,
+// so if this path did, a directory has been moved or replaced by hand. The call would go unrecorded.
+static int resolved(struct bx_place *place) {
+    const bool seemed_inside = place->where == BX_VOLUME;
+    bx_classify(place);
+    if (!seemed_inside || place->where != BX_OUTSIDE) return checked(place);
+    bx_complain("%s is not in %s any more: a directory has been moved or replaced with a link", place->path, bx.root);
+    errno = EXDEV;
+    return -1;
+}
+
 int bx_place_exactly(int dir, const char *path, struct bx_place *place) {
     if (bx_place_lexically(dir, path, place) != 0) return -1;
     if (!path || !*path) return 0;
@@ -184,16 +195,15 @@ int bx_place_exactly(int dir, const char *path, struct bx_place *place) {
     if (n > 1) place->path[n++] = '/';
     memcpy(place->path + n, path + start, name);
     place->path[n + name] = 0;
-    bx_classify(place);
-    return checked(place);
+    return resolved(place);
 }
 
 int bx_place_following(int dir, const char *path, struct bx_place *place) {
     char found[4096];
     if (path && canonical(dir, path, 0, found, sizeof found) == 0 && found[0] == '/') {
+        if (bx_place_lexically(dir, path, place) != 0) return -1;
         strcpy(place->path, found);
-        bx_classify(place);
-        return checked(place);
+        return resolved(place);
     }
     return bx_place_exactly(dir, path, place);
 }

@@ -9,6 +9,7 @@
 
 struct bx_state bx;
 struct bx_real_calls bx_real;
+void bx_complain(const char *format, ...) { (void)format; }
 
 static void check_diff(const char *new, const char *old, size_t length) {
     static bx_range ranges[BX_MAX_RANGES];

@@ -413,7 +413,8 @@ package final class HostAgent: Sendable {
 
     /// The instances that have a directory here, each with the volume that it has filled.
     private func instances() throws -> [String: String] {
-        try Directory.namesIfPresent(in: "\(directory.path)/instances").reduce(into: [:]) { volumes, id in
+        let names = try Directory.namesIfPresent(in: "\(directory.path)/instances")
+        return try names.filter { $0 != Directory.recoveredFiles }.reduce(into: [:]) { volumes, id in
             volumes[id] = try Milestone.volumeFilled.volume(in: directory.instance(id))
         }
     }

@@ -75,14 +75,17 @@ extension VolumeDriver {
             // Otherwise the files tell. A probe would fail on a full disk.
             if namespace.fileCount == 0 { ring.control.pointee.file_device = try fileDevice() }
             try namespace.forEachItem { item in
-                guard case .file(let id) = item.entry, let size = namespace.size(of: id) else { return }
                 let path = "\(root)/\(item.path)"
+                // Behind a link, the files would look unchanged, but the shim would not count them as the volume's.
+                if case .directory = item.entry, !isDirectory(path) { throw DriverError("\(path) is not a directory") }
+                guard case .file(let id) = item.entry, let size = namespace.size(of: id) else { return }
                 // A write that was cut short may not have grown the file yet.
                 let info = try inspect(path, growingTo: doubts[id] == nil ? nil : size)
                 if let note, UInt64(info.st_size) != size || info.st_ctim.nanoseconds > note.written {
                     throw DriverError("the cached copy of \(item.path) has changed")
                 }
-                ring.control.pointee.file_device = UInt64(info.st_dev)
+                if ring.control.pointee.file_device == 0 { ring.control.pointee.file_device = UInt64(info.st_dev) }
+                try checkDevice(of: info, at: path, ring)
                 let file = Ring.File(id: id, inode: UInt64(info.st_ino), size: size)
                 // It has several names.
                 guard ring.file(inode: file.inode) != id else { return }
@@ -92,6 +95,17 @@ extension VolumeDriver {
             }
         }
         return adopt(ring, isEmpty: namespace.fileCount == 0)
+    }
+
+    private func isDirectory(_ path: String) -> Bool {
+        var info = stat()
+        return lstat(path, &info) == 0 && info.st_mode & S_IFMT == S_IFDIR
+    }
+
+    /// The ring knows a file by its inode number, which is unique only within one file system.
+    private func checkDevice(of info: stat, at path: String, _ ring: Ring) throws(DriverError) {
+        guard UInt64(info.st_dev) != ring.control.pointee.file_device else { return }
+        throw DriverError("\(path) is on another file system than the rest of the cache; unmount that")
     }
 
     /// - Throws: if the path is not a regular file whose writes have all succeeded
@@ -230,6 +244,7 @@ extension VolumeDriver {
                 fchown(fd, uid_t(bitPattern: configuration.owner.uid), gid_t(bitPattern: configuration.owner.gid)) == 0,
                 fchmod(fd, mode_t(file.mode & 0o7777)) == 0, fstat(fd, &info) == 0
             else { throw failed("lay out", path) }
+            try checkDevice(of: info, at: path, ring)
             try ring.enter(
                 Ring.File(id: id, inode: UInt64(info.st_ino), size: file.size), lacking: AbsentBlocks(allOf: file.size))
         }
@@ -257,7 +272,9 @@ extension VolumeDriver {
 
     private func empty(_ path: String) throws(DriverError) {
         chmod(path, 0o700)
-        guard bx_empty_directory(path) == 0 else { throw failed("empty", path) }
+        guard bx_empty_directory(path) != 0 else { return }
+        let isBlocked = errno == ENOTEMPTY || errno == EBUSY
+        throw DriverError("\(failed("empty", path))" + (isBlocked ? "; if a disk is mounted in it, unmount that" : ""))
     }
 
     /// Removes a file, or a directory with all that is in it. Never follows a symbolic link.
