@@ -2,17 +2,22 @@
 """Full or failing disks. A node's disk takes down that node but not the volume; the cache's disk causes clear errors.
 """
 
+import fcntl
 import os
 import shutil
+import struct
 import subprocess
 
 import psycopg
 import pytest
 
+from harness.bad_blocks import BLOCK, WornImage
 from harness.bank import SETTINGS, transfers
 from harness.image import FullDisk, Image, without_clusters
 from harness.region import DEADLINE, amcheck
 
+# The ioctl that maps a file's block to the disk's.
+FIBMAP = 1
 # More than a layer's worth of log.
 BALLAST = "SELECT i, repeat(md5(random()::text), 40) AS body FROM generate_series(1, 24000) i"
 
@@ -252,3 +257,31 @@ def test_a_volume_outgrows_the_disk_of_its_cache(make_region):
     finally:
         region.destroy(keep=True)
         disk.close()
+
+
+@pytest.mark.long
+def test_a_bad_block_of_the_journal_takes_no_neighbours_with_it(make_region):
+    """In `compact`, the next block has the other three copies of a commit."""
+    region = without_clusters(make_region(arguments=["--no-api"]))
+    journal = region.directory / "storage/storage/journal"
+    kept = journal.rename(journal.with_suffix(".kept"))
+    image = WornImage(region.directory.with_suffix(".image"), journal)
+    image.create(1024)
+    try:
+        shutil.copytree(kept, journal, dirs_exist_ok=True)
+        shutil.rmtree(kept)
+        region.up()
+        with region.connect() as connection:
+            connection.execute("CREATE TABLE t (n int)")
+            for number in range(200):
+                connection.execute("INSERT INTO t VALUES (%s)", [number])
+        region.crash()
+        with open(max(journal.glob("journal-*")), "rb") as file:
+            block = len(file.read().rstrip(b"\0")) // BLOCK - 100
+            image.bad = {struct.unpack("i", fcntl.ioctl(file, FIBMAP, struct.pack("i", block)))[0] * BLOCK}
+        region.up()
+        with region.connect() as connection:
+            assert connection.execute("SELECT count(*) FROM t").fetchone() == (200,)
+    finally:
+        region.destroy(keep=True)
+        image.remove()

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Files
 internal import Glibc
 internal import NIOCore
@@ -81,11 +82,30 @@ private func readDevice(
         // One bad block must not take the others with it, and a transient error must not take any.
         (most, failures) = (unreadableBytes, failures + 1)
         guard failures == 3 else { continue }
-        (failures, patches) = (0, patches + 1)
-        buffer.writeRepeatingByte(0, count: min(unreadableBytes - at % unreadableBytes, left))
+        failures = 0
+        let (skipped, count) = (at % unreadableBytes, min(unreadableBytes - at % unreadableBytes, left))
+        if let block = try readPastPageCache(path, at: at - skipped), block.count >= skipped + count {
+            buffer.writeBytes(block[skipped..<skipped + count])
+        } else {
+            patches += 1
+            buffer.writeRepeatingByte(0, count: count)
+        }
     }
     guard buffer.readableBytes == length else { throw StorageFailure("read", path: path, errno: EIO) }
     return buffer
+}
+
+/// One block, or nil if it is unreadable. The page cache reads up to 2 MiB as a unit, and one bad block fails them all.
+private func readPastPageCache(_ path: String, at offset: Int) throws(StorageFailure) -> [UInt8]? {
+    let fd = bx_open_direct(path, O_RDONLY | O_CLOEXEC)
+    if fd < 0, errno == ENOENT { return nil }
+    guard fd >= 0 else { throw StorageFailure("open", path: path, errno: errno) }
+    defer { close(fd) }
+    // Direct I/O needs aligned memory, which is freed before the return.
+    let block = UnsafeMutableRawBufferPointer.allocate(byteCount: unreadableBytes, alignment: unreadableBytes)
+    defer { block.deallocate() }
+    let count = pread(fd, block.baseAddress, block.count, off_t(offset))
+    return count > 0 ? Array(block[..<count]) : nil
 }
 
 /// The size of the block that is zero-filled around an unreadable byte.
