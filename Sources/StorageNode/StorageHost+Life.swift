@@ -109,7 +109,10 @@ extension StorageHost {
                     state.keep(payload, of: header, in: segment.tail)
                 }
             }
+            // Waiting for the end of the replay would take as much memory as the journal has payloads.
+            let held = entry.record.isFloor ? segment.machine.retained : []
             segment.machine.replay(entry.record)
+            for header in held where header.end <= segment.machine.floor.lsn { state.release(header, of: segment) }
         }
     }
 

@@ -4,6 +4,7 @@
 
 import fcntl
 import os
+import pathlib
 import shutil
 import struct
 import subprocess
@@ -285,3 +286,25 @@ def test_a_bad_block_of_the_journal_takes_no_neighbours_with_it(make_region):
     finally:
         region.destroy(keep=True)
         image.remove()
+
+
+@pytest.mark.long
+def test_replaying_a_long_journal_takes_no_more_memory_than_writing_it(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    # Its log is not worth a layer yet, and keeps the journal's files from being recycled.
+    region.command("clone", "idle")
+
+    def peak_megabytes():
+        status = pathlib.Path(f"/proc/{region.process('storage-a')}/status").read_text()
+        return int(status.split("VmHWM:")[1].split()[0]) >> 10
+    with region.connect() as connection:
+        while len(list(region.directory.glob("storage/storage-a/journal/journal-*"))) < 7:
+            connection.execute(
+                "DROP TABLE IF EXISTS t; CREATE TABLE t AS SELECT string_agg(md5(random()::text), '') "
+                "FROM generate_series(1, 300000) i GROUP BY i / 20")
+    writing = peak_megabytes()
+    region.fault("kill-az", "a")
+    region.heal()
+    region.wait_nodes()
+    assert peak_megabytes() < writing + 80  # It also holds one file of 64 MiB.
