@@ -147,6 +147,7 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     else if (moves && a.where != BX_VOLUME) status = import(from_dir, from, &source, &b, &entry);
     else if (moves && b.where != BX_VOLUME) status = export(&source, &a, &entry);
     else if (moves) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);
+    if (status == 0 && entry && b.where == BX_VOLUME && target.fd < 0) entry->flags = BX_NEW_NAME;
     if (status == 0) status = conclude(entry, plain_rename(from_dir, from, to_dir, to, flags), saved);
     if (status != 0 && source.id != known) undo_import(&source, &b);
     bx_unlock_names();

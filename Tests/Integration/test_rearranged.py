@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An administrator moves, links or mounts directories as for a stock server. No acknowledged commit may be lost."""
+"""An administrator treats the cache like a stock server's files. No acknowledged commit may be lost."""
 
 import contextlib
 import os
+import pathlib
+import subprocess
 
 import psycopg
 import pytest
@@ -81,3 +83,51 @@ def test_a_disk_is_mounted_in_the_cache(region):
         region.up("--timeout", 3, check=False)
         region.wait_reason("another file system")
     assert rows_after_a_crash(region) == 0
+
+
+def pgdata(region):
+    return region.directory / "instances/demo-1/volume/pgdata"
+
+
+def test_the_current_wal_file_is_removed(region):
+    with region.connect() as connection:
+        connection.execute("INSERT INTO t VALUES (1); CHECKPOINT")
+    for file in pgdata(region).glob("pg_wal/0*"):
+        file.unlink()
+    with contextlib.suppress(psycopg.OperationalError), region.connect() as connection:
+        connection.execute("INSERT INTO t VALUES (2)")
+    assert rows_after_a_crash(region) >= 1
+
+
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_a_table_is_overwritten_with_another_or_linked_to_it(region, is_linked):
+    """As by an old copy, or by a tool that takes two files without cached blocks for duplicates."""
+    rows = 1 if is_linked else 1000
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE other AS SELECT 0 AS n")
+        connection.execute(f"INSERT INTO t SELECT 1 FROM generate_series(1, {rows}); CHECKPOINT")
+        other, table = (
+            pgdata(region) / path
+            for path in connection.execute("SELECT pg_relation_filepath('other'), pg_relation_filepath('t')").fetchone())
+    if is_linked:
+        table.unlink()
+        os.link(other, table)
+    else:
+        table.write_bytes(other.read_bytes())
+    engine = region.writer_pid()
+    region.fault("crash-writer")
+    region.wait_engine(other_than=engine)
+    with region.connect() as connection:
+        assert connection.execute("SELECT (SELECT sum(n) FROM t), (TABLE other)").fetchone() == (rows, 0)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to act as the engine's account")
+def test_pg_ctl_cannot_restart_the_server_without_the_shim(region):
+    """Its commits would never reach the volume."""
+    engine, owner = region.writer_pid(), pgdata(region).stat()
+    program = pathlib.Path(os.readlink(f"/proc/{engine}/exe")).with_name("pg_ctl")
+    result = subprocess.run(
+        [program, "restart", "-D", pgdata(region), "-l", "/dev/null", "-t", "10"], user=owner.st_uid, group=owner.st_gid,
+        cwd="/", capture_output=True, text=True)
+    assert result.returncode != 0 and "postmaster.opts" in result.stderr, result
+    region.wait_engine(other_than=engine)

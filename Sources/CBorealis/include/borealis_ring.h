@@ -70,7 +70,10 @@ enum {
 };
 
 /* bx_entry.flags */
-enum { BX_KEEP_SIZE = 1 };
+enum {
+    BX_KEEP_SIZE = 1,
+    BX_NEW_NAME = 2, /* BX_OP_RENAME: the cache had nothing at the new path */
+};
 
 typedef struct bx_range {
     uint32_t at;     /* bytes from bx_entry.offset */

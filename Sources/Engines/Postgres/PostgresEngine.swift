@@ -287,10 +287,14 @@ package struct PostgresEngine: EngineAdapter {
     /// therefore starts if pg_control cannot be read. Any other server reports that itself.
     ///
     /// A standby's source is the region's choice, whatever ALTER SYSTEM says.
+    ///
+    /// The server's command line is not recorded. `pg_ctl restart` would run it without the shim, at the instance's
+    /// address, and its commits would never reach the volume.
     private static let startScript = """
         facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ -z "$5" ]; } || exit
         limits=$2 statements=$3 reset=$4 global=$5
         shift 5
+        [ -h "$0/postmaster.opts" ] || { rm -f "$0/postmaster.opts"; ln -s /dev/null "$0/postmaster.opts"; }
         [ ! -s "$0/standby.signal" ] ||
             printf '%s\\n' "$facts" | grep -Eq 'in archive recovery|down in recovery|ending location: *0/0+$' ||
             exit \(awaitsCheckpoint)

@@ -81,14 +81,17 @@ extension VolumeDriver {
                 guard case .file(let id) = item.entry, let size = namespace.size(of: id) else { return }
                 // A write that was cut short may not have grown the file yet.
                 let info = try inspect(path, growingTo: doubts[id] == nil ? nil : size)
-                if let note, UInt64(info.st_size) != size || info.st_ctim.nanoseconds > note.written {
+                guard UInt64(info.st_size) == size, info.st_ctim.nanoseconds <= note?.written ?? .max else {
                     throw DriverError("the cached copy of \(item.path) has changed")
                 }
                 if ring.control.pointee.file_device == 0 { ring.control.pointee.file_device = UInt64(info.st_dev) }
                 try checkDevice(of: info, at: path, ring)
                 let file = Ring.File(id: id, inode: UInt64(info.st_ino), size: size)
-                // It has several names.
-                guard ring.file(inode: file.inode) != id else { return }
+                if let entered = ring.file(inode: file.inode) {
+                    // It has several names, unless a tool has merged files that looked alike.
+                    guard entered == id else { throw DriverError("\(item.path) has been linked to another file") }
+                    return
+                }
                 let isKnown = note != nil || old?.file(inode: file.inode) == id
                 let absent = isKnown ? maps[id.value] ?? AbsentBlocks() : AbsentBlocks(allOf: size)
                 try ring.enter(file, lacking: absent, doubts: doubts[id]?.map(\.bytes) ?? [])
@@ -120,7 +123,7 @@ extension VolumeDriver {
         }
         // The keeper's first inspection would come after the engine's first writes.
         guard !bx_has_lost_writes(fd) else { throw DriverError("the disk has lost writes to \(path)") }
-        if let size, ftruncate(fd, off_t(size)) != 0 { throw failed("resize", path) }
+        if let size, ftruncate(fd, off_t(size)) != 0 || fstat(fd, &info) != 0 { throw failed("resize", path) }
         return info
     }
 

@@ -121,7 +121,10 @@ final class BatchBuilder {
         case BX_OP_ZERO: zero(file, head)
         case BX_OP_SIZE: resize(file, to: head.offset)
         case BX_OP_CREATE: name(.create, file, mode: UInt32(truncatingIfNeeded: head.offset), body)
-        case BX_OP_RENAME: guard twoNames(.rename, file, body) else { return false }
+        case BX_OP_RENAME:
+            guard twoNames(.rename, file, body, isSecondNew: Int(head.flags) & Int(BX_NEW_NAME) != 0) else {
+                return false
+            }
         case BX_OP_LINK: guard twoNames(.link, file, body) else { return false }
         case BX_OP_UNLINK: name(.unlink, file, mode: 0, body)
         case BX_OP_MKDIR: name(.makeDirectory, .none, mode: UInt32(truncatingIfNeeded: head.offset), body)
@@ -275,12 +278,21 @@ final class BatchBuilder {
         try? namespace.setSize(file, size)
     }
 
+    /// - Parameter isSecondNew: whether the engine found nothing at the second path
     /// - Returns: false unless the body has two paths. A record with fewer would make the namespace permanently
     ///   unreadable.
-    private func twoNames(_ kind: RecordKind, _ file: FileID, _ body: UnsafeRawBufferPointer) -> Bool {
+    private func twoNames(_ kind: RecordKind, _ file: FileID, _ body: UnsafeRawBufferPointer, isSecondNew: Bool = false)
+        -> Bool
+    {
         // Copied, because the engine could change the paths after the check.
         let copy = Array(body)
-        guard copy.dropLast().contains(0) else { return false }
+        guard let gap = copy.dropLast().firstIndex(of: 0) else { return false }
+        let second = String(decoding: copy[(gap + 1)...].prefix { $0 != 0 }, as: UTF8.self)
+        // PostgreSQL makes a WAL file anew if it misses it, which would replace the volume's.
+        guard !isSecondNew || namespace.entry(at: second) == nil else {
+            refusal = "something other than the engine has removed \(second) from the local cache"
+            return true
+        }
         copy.withUnsafeBytes { name(kind, file, mode: 0, $0) }
         return true
     }

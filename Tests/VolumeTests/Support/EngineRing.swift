@@ -48,7 +48,7 @@ struct EngineRing {
     /// - Parameter beforeCommit: runs when the entry is complete, and before the driver can see it
     mutating func enter(
         _ op: Int, file: UInt64 = 0, offset: UInt64 = 0, length: UInt64 = 0, ranges: UInt32 = 0, body: [UInt8] = [],
-        state: Int = BX_COMMITTED, beforeCommit: () -> Void = {}
+        fileSize: UInt64 = 0, state: Int = BX_COMMITTED, beforeCommit: () -> Void = {}
     ) {
         let entry = (map + end).bindMemory(to: bx_entry.self, capacity: 1)
         let (header, unit) = (MemoryLayout<bx_entry>.size, Int(BX_ALIGN))
@@ -60,6 +60,7 @@ struct EngineRing {
         entry.pointee.offset = offset
         entry.pointee.length = length
         entry.pointee.ranges = ranges
+        entry.pointee.file_size = fileSize
         entry.pointee.body_length = UInt32(body.count)
         beforeCommit()
         bx_store32(&entry.pointee.state, UInt32(state))
@@ -112,12 +113,14 @@ struct EngineRing {
         return slot
     }
 
-    /// Writes text to a file without changing its size.
-    mutating func write(_ text: String, to file: UInt64, at offset: UInt64 = 0, state: Int = BX_COMMITTED) {
+    /// Writes text to a file, which grows only to `fileSize`.
+    mutating func write(
+        _ text: String, to file: UInt64, at offset: UInt64 = 0, fileSize: UInt64 = 0, state: Int = BX_COMMITTED
+    ) {
         let length = UInt32(text.utf8.count)
         let range = withUnsafeBytes(of: (UInt32(0).littleEndian, length.littleEndian)) { Array($0) }
         enter(
             Int(BX_OP_WRITE), file: file, offset: offset, length: UInt64(length), ranges: 1,
-            body: range + Array(text.utf8), state: state)
+            body: range + Array(text.utf8), fileSize: fileSize, state: state)
     }
 }

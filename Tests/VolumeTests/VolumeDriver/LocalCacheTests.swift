@@ -47,6 +47,24 @@ import VolumeDriver
         }
     }
 
+    @Test func `a killed write that would have grown its file does not cost the cache`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            var first = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { first.unmap() }
+            first.create("a", as: 1, "OO")
+            let attachment = try driver.reattachAfterEngineExit(keepingCache: false)
+            var ring = try EngineRing(mapping: attachment.ringPath)
+            defer { ring.unmap() }
+            // A rebuild would remove it.
+            try Data().write(to: URL(fileURLWithPath: attachment.root + "/witness"))
+            ring.write("AAAA", to: 1, fileSize: 4, state: BX_RESERVED)
+            _ = try driver.reattachAfterEngineExit()
+            #expect(FileManager.default.fileExists(atPath: attachment.root + "/witness"))
+            #expect(FileManager.default.contents(atPath: attachment.root + "/a")?.count == 4)
+        }
+    }
+
     /// The rename stands for a removal without the shim, after which the file system reuses the inode.
     @Test func `eviction spares a local file that has the inode of a volume file`() throws {
         func configure(_ settings: inout DriverConfiguration) {
