@@ -17,7 +17,10 @@ DIRECT_IO, LARGEST_WRITE, BLOCK = 1, 128 << 10, 4096
 
 
 class WornImage(Image):
-    """Its mounts fail to read the blocks whose offsets are in `bad`, until they are written again."""
+    """Its mounts fail to read the blocks whose offsets are in `bad`, until they are written again.
+
+    Close all files on it before this process exits, which would wait for its own server thread.
+    """
 
     def __init__(self, path, directory):
         super().__init__(path, directory)
