@@ -122,7 +122,9 @@ package struct DataDirectory: Sendable {
         func note() throws { try PrivateFile.write(Data("\(Self.format)\n".utf8), to: file) }
         if PrivateFile.isAbsent(file) { return try note() }
         guard let data = FileManager.default.contents(atPath: file) else {
-            throw RegionError("cannot read \(file)", remedy: "run as the owner of \(path)")
+            throw RegionError(
+                "cannot read \(file)",
+                remedy: "run as the owner of \(path); if the file is damaged, write \(Self.format) into it")
         }
         let text = String(decoding: data, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
         guard let found = Int(text) else {

@@ -466,6 +466,17 @@ def test_newer_metadata(make_region):
     refuse(region, "--detach", says=["metadata.sqlite", "newer"])
 
 
+def test_damaged_metadata(make_region):
+    region = make_region()
+    region.command("up", "--detach", "--no-demo")
+    region.down()
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+        [page] = database.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'volume'").fetchone()
+    with open(region.directory / "metadata.sqlite", "r+b") as file:
+        os.pwrite(file.fileno(), bytes(4096), (page - 1) * 4096)
+    refuse(region, "--detach", says=["metadata.sqlite", "move it away"])
+
+
 def test_ordinary_user(make_region, public_program):
     """Everything works without root: engines run under the caller's account."""
     region = make_region()

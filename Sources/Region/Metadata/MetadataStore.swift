@@ -47,6 +47,9 @@ package final class MetadataStore: Sendable {
             let fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
             if fd >= 0 { close(fd) }
             database = try DatabaseQueue(path: path, configuration: configuration)
+            // Damage would otherwise show only in some later query, without a remedy.
+            let finding = try database.read { try String.fetchOne($0, sql: "PRAGMA quick_check(1)") }
+            guard finding == "ok" else { throw DatabaseError(resultCode: .SQLITE_CORRUPT) }
             try Self.migrator.migrate(database)
             chmod(path, 0o600)
         } catch DatabaseError.SQLITE_FULL {
