@@ -88,6 +88,8 @@ def test_a_volume_that_kubernetes_has_opened_to_a_group(make_region):
 
 @pytest.mark.parametrize("launcher", ["setpriv --bounding-set=-all", "unshare --map-root-user"])
 def test_root_that_cannot_change_accounts_is_told_so(make_region, launcher):
+    if subprocess.run([*launcher.split(), "true"], capture_output=True).returncode != 0:
+        pytest.skip(f"needs `{launcher}`")
     refused = make_region(launcher=launcher.split()).command("up", "--detach", "--timeout", 20, check=False)
     assert refused.returncode != 0 and "run as an ordinary user" in refused.stderr, refused.stderr
 
