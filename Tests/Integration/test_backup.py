@@ -260,8 +260,27 @@ def test_another_region(make_region, tmp_path, monkeypatch):
         server.stop()
 
 
+@pytest.fixture
+def backed_up_through(make_region, monkeypatch):
+    """Starts a region whose bucket, in the WSGI application `s3`, lies behind the application `front`."""
+    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
+    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
+    with contextlib.ExitStack() as stack:
+        def start(bucket, s3, front, socket_options=()):
+            assert werkzeug.Client(s3).put(f"/{bucket}").status_code == 200
+            server = werkzeug.serving.make_server("127.0.0.1", free_port(), front, threaded=True)
+            for option in socket_options:
+                server.socket.setsockopt(*option)
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            stack.callback(server.shutdown)
+            region = make_region(arguments=["--no-api", "--backups", f"s3://{bucket}?endpoint=http://127.0.0.1:{server.port}"])
+            region.up()
+            return region
+        yield start
+
+
 @pytest.mark.long
-def test_a_strict_bucket(make_region, monkeypatch):
+def test_a_strict_bucket(backed_up_through):
     """It demands checksums, as with Object Lock, and hides whether an object is missing, as Ceph can."""
     s3 = create_backend_app("s3")
 
@@ -275,26 +294,17 @@ def test_a_strict_bucket(make_region, monkeypatch):
         answer = werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
         return refusal(403, "AccessDenied") if answer.status_code == 404 else answer
 
-    assert werkzeug.Client(s3).put("/strict").status_code == 200
-    server = werkzeug.serving.make_server("127.0.0.1", free_port(), strict, threaded=True)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
-    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
-    try:
-        region = make_region(arguments=["--no-api", "--backups", f"s3://strict?endpoint=http://127.0.0.1:{server.port}"])
-        region.up()
-        for name in "first", "second":
-            with region.connect() as connection:
-                connection.execute(f"CREATE TABLE {name} AS SELECT 1")
-            region.command("backup", "create", name, timeout=60)
-        assert query(restore(region, "again", "--snapshot", "second"), "SELECT * FROM first, second") == (1, 1)
-        region.down()
-    finally:
-        server.shutdown()
+    region = backed_up_through("strict", s3, strict)
+    for name in "first", "second":
+        with region.connect() as connection:
+            connection.execute(f"CREATE TABLE {name} AS SELECT 1")
+        region.command("backup", "create", name, timeout=60)
+    assert query(restore(region, "again", "--snapshot", "second"), "SELECT * FROM first, second") == (1, 1)
+    region.down()
 
 
 @pytest.mark.long
-def test_a_slow_upload_is_not_given_up(make_region, monkeypatch):
+def test_a_slow_upload_is_not_given_up(backed_up_through):
     """The first large object takes a minute and a half, but never stalls for a minute."""
     s3, first, uploads = create_backend_app("s3"), threading.Lock(), []
 
@@ -309,22 +319,12 @@ def test_a_slow_upload_is_not_given_up(make_region, monkeypatch):
         time.sleep(pause)
         return werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
 
-    assert werkzeug.Client(s3).put("/slow").status_code == 200
-    server = werkzeug.serving.make_server("127.0.0.1", free_port(), slow, threaded=True)
     # Keeps both sides' buffers too small for the object.
-    server.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
-    server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
-    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
-    try:
-        region = make_region(arguments=["--no-api", "--backups", f"s3://slow?endpoint=http://127.0.0.1:{server.port}"])
-        region.up()
-        region.command("backup", "create", "first")
-        assert uploads and len(uploads) == len(set(uploads)), uploads
-        region.down()
-    finally:
-        server.shutdown()
+    narrow = [(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400), (socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)]
+    region = backed_up_through("slow", s3, slow, narrow)
+    region.command("backup", "create", "first")
+    assert uploads and len(uploads) == len(set(uploads)), uploads
+    region.down()
 
 
 def test_without_the_object_store(make_region):

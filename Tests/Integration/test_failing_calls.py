@@ -6,7 +6,6 @@ Afterwards the region must recover by itself, with every acknowledged commit and
 
 import contextlib
 import json
-import time
 
 import psycopg
 import pytest
@@ -129,7 +128,7 @@ def test_an_endpoint_outlasts_a_shortage_of_threads(make_region):
     region.up("--readers", 1)
     [url] = [endpoint["url"] for endpoint in wait_all(region, 2)["endpoints"] if endpoint["kind"] == "writer"]
     with without_threads(region.process("endpoint")):
-        time.sleep(1)  # It needs a thread four times a second.
+        region.wait_logged("endpoint", "cannot start a thread")
     region.command("failover")
 
     def reaches_the_writer():

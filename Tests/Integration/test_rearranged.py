@@ -24,6 +24,10 @@ def region(make_region):
     return region
 
 
+def pgdata(region):
+    return region.directory / "instances/demo-1/volume/pgdata"
+
+
 def replace_with_link(path, elsewhere):
     path.rename(elsewhere)
     path.symlink_to(elsewhere)
@@ -62,7 +66,7 @@ def test_the_data_directory_is_replaced_with_a_link(region):
 def test_the_wal_directory_is_replaced_with_a_link(region, is_running):
     if not is_running:
         region.down()
-    replace_with_link(region.directory / "instances/demo-1/volume/pgdata/pg_wal", region.directory.with_suffix(".wal"))
+    replace_with_link(pgdata(region) / "pg_wal", region.directory.with_suffix(".wal"))
     if not is_running:
         region.up()
     with contextlib.closing(region.connect()) as connection:
@@ -75,7 +79,7 @@ def test_the_wal_directory_is_replaced_with_a_link(region, is_running):
 def test_a_disk_is_mounted_in_the_cache(region):
     """Its inode numbers may be those of other files."""
     region.down()
-    disk = FullDisk(region.directory / "instances/demo-1/volume/pgdata/pg_wal", 200)
+    disk = FullDisk(pgdata(region) / "pg_wal", 200)
     owner = disk.directory.stat()
     disk.mount()
     with contextlib.closing(disk):
@@ -83,10 +87,6 @@ def test_a_disk_is_mounted_in_the_cache(region):
         region.up("--timeout", 3, check=False)
         region.wait_reason("another file system")
     assert rows_after_a_crash(region) == 0
-
-
-def pgdata(region):
-    return region.directory / "instances/demo-1/volume/pgdata"
 
 
 def test_the_current_wal_file_is_removed(region):
