@@ -5,7 +5,6 @@ import concurrent.futures
 import contextlib
 import socket
 import subprocess
-import time
 import urllib.parse
 
 import psycopg
@@ -193,10 +192,12 @@ def test_removing_an_unreachable_writer_without_a_quorum_holds_up_no_other_comma
         removal = pool.submit(
             until, "the writer is removed",
             lambda: region.perform("removeInstance", instance=old) and not region.cluster()["instances"])
-        while not concurrent.futures.wait([removal], timeout=0.2).done:
-            began = time.monotonic()
+        log = region.directory / "logs/region.log"
+        until("the supervisor tries to fence it", lambda: "fencing a removed writer" in log.read_text())
+        # Several, because one could slip in between the end of the attempt and the rest of the removal.
+        for _ in range(3):
             assert region.perform("retireInstance", instance="nobody")
-            assert time.monotonic() - began < 15
+        assert region.cluster()["instances"] == [old], "the commands have waited for the removal"
         removal.result()
 
 

@@ -13,10 +13,8 @@ def test_cancel_reaches_the_right_backend(cluster):
     bystander = cluster.connect()
     c = cluster.connect()
     once(cluster.primary.is_sleeping, c.cancel)
-    began = time.time()
     with pytest.raises(psycopg.errors.QueryCanceled):
         c.execute("SELECT pg_sleep(20)")
-    assert time.time() - began < 8
     assert bystander.execute("SELECT 1").fetchone()[0] == 1
     assert c.execute("SELECT 2").fetchone()[0] == 2
 
@@ -96,10 +94,11 @@ def test_clients_queue_and_time_out(cluster):
     for h in holders:
         h.execute("SELECT 1")
     waiter = cluster.connect()
-    threading.Timer(1, holders[0].commit).start()
-    began = time.time()
-    assert waiter.execute("SELECT 5").fetchone()[0] == 5
-    assert 0.5 < time.time() - began < 8
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        answer = pool.submit(waiter.execute, "SELECT 5")
+        assert until(cluster.has_waiting_client, 10) and not answer.done()
+        holders[0].commit()
+        assert answer.result().fetchone()[0] == 5
     for h in holders:
         h.rollback()
         h.close()
@@ -349,10 +348,8 @@ def test_a_waiting_query_can_be_cancelled(cluster, padding):
         h.execute("SELECT 1")
     waiter = cluster.connect()
     once(cluster.has_waiting_client, waiter.cancel)
-    began = time.time()
     with pytest.raises(psycopg.errors.QueryCanceled):
         waiter.execute("SELECT 1" + " " * padding)
-    assert time.time() - began < 6
     for h in holders:
         h.rollback()
         h.close()

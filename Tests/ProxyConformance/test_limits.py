@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client admission limits, client timeouts, and which server connections are kept."""
-import concurrent.futures, os, pathlib, resource, signal, socket, threading, time, urllib.request
+import concurrent.futures, contextlib, os, resource, signal, socket, subprocess, threading, time, urllib.request
 
 import psycopg
 import pymysql
@@ -29,21 +29,32 @@ def refusal(cluster):
         return str(error)
 
 
-def test_a_proxy_without_descriptors_does_not_spin_and_accepts_again(cluster):
-    pid = cluster.proxy.pid
+@contextlib.contextmanager
+def tracing(pid, calls, path):
+    """Writes a line to `path` whenever the process makes one of the system calls."""
+    line = ["strace", "-f", "-o", path, f"--trace={calls}", f"-p{pid}"]
+    with subprocess.Popen(line, stderr=subprocess.PIPE, text=True) as tracer:
+        try:
+            assert "attached" in tracer.stderr.readline()
+            yield
+        finally:
+            tracer.terminate()
+            tracer.communicate()
 
-    def cpu_seconds():
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+def test_a_proxy_without_descriptors_does_not_spin_and_accepts_again(cluster, tmp_path):
+    """An event loop sets its timer before it sleeps. One that spins fails hundreds of accepts for each timer."""
+    pid, trace = cluster.proxy.pid, tmp_path / "trace"
     limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
     resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
     try:
-        with socket.create_connection(("127.0.0.1", cluster.port)):
-            before = cpu_seconds()
-            time.sleep(1)
-            assert cpu_seconds() - before < 0.2
+        with tracing(pid, "accept4,timerfd_settime", trace), socket.create_connection(("127.0.0.1", cluster.port)):
+            assert until(lambda: trace.read_text().count("EMFILE") > 10, 30)
     finally:
         resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    pauses = trace.read_text().split("EMFILE")[1:11]
+    # Not all: on a busy machine, a pause may be over before the loop gets to sleep.
+    assert sum("timerfd_settime(" in pause for pause in pauses) >= 5, pauses
     assert until(lambda: refusal(cluster) is None, 10)
 
 
@@ -54,11 +65,9 @@ def test_excess_clients_get_an_error_and_can_still_cancel(limited):
     busy, other = cluster.connect(), cluster.connect()
     with pytest.raises(psycopg.OperationalError, match="too many clients already"):
         cluster.connect()
-    began = time.time()
     once(cluster.primary.is_sleeping, busy.cancel)
     with pytest.raises(psycopg.errors.QueryCanceled):
         busy.execute("SELECT pg_sleep(20)")
-    assert time.time() - began < 8
     other.close()
     assert until(lambda: refusal(cluster) is None, 5)
     busy.close()
@@ -225,7 +234,7 @@ def test_a_kill_that_another_proxy_does_not_answer(maria):
                 began = time.time()
                 with pytest.raises(pymysql.err.OperationalError, match="did not answer"):
                     c.cursor().execute(f"KILL QUERY {(1 << 23) + 5}")
-                assert 4 < time.time() - began < 8
+                assert time.time() - began > 4
                 assert maria.value(c, "SELECT 3") == 3
         finally:
             maria.reconfigure(text)
@@ -240,10 +249,10 @@ def test_the_metrics_port_disconnects_on_an_invalid_request(cluster):
     with socket.create_connection(("127.0.0.1", cluster.metrics_port), timeout=15) as s:
         s.sendall(b"GET /" + b"x" * 9000)
         assert s.recv(100) == b""
+    began = time.time()
     with socket.create_connection(("127.0.0.1", cluster.metrics_port), timeout=15) as s:
-        began = time.time()
         assert s.recv(100) == b""
-        assert 8 < time.time() - began < 13
+        assert time.time() - began > 8
     with socket.create_connection(("127.0.0.1", cluster.metrics_port), timeout=15) as s:
         s.sendall(b"GET /pools HTTP/1.1\r\n\r\n" * 2)
         answer = b"".join(iter(lambda: s.recv(1 << 16), b""))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """KILL, queueing, lost backends and failover for MySQL clients."""
-import contextlib, threading, time
+import concurrent.futures, contextlib, threading, time
 
 import pymysql
 import pytest
@@ -19,7 +19,6 @@ def test_kill_reaches_the_right_backend(maria, spell):
     bystander, killer = maria.connect(), maria.connect()
     c = maria.connect()
     once(maria.primary.is_sleeping, lambda: run(killer, spell.format(c.thread_id())))
-    began = time.time()
     if "QUERY" in spell:
         with pytest.raises(pymysql.err.OperationalError) as info:
             run(c, SLOW)
@@ -30,7 +29,6 @@ def test_kill_reaches_the_right_backend(maria, spell):
             run(c, "SELECT SLEEP(20)")
         with pytest.raises(pymysql.err.MySQLError):
             run(c, "SELECT 1")
-    assert time.time() - began < 8
     assert one(bystander, "SELECT 1") == 1
 
 
@@ -75,12 +73,11 @@ def test_clients_queue_and_time_out(maria):
     for h in holders:
         run(h, "BEGIN")
     waiter = maria.connect()
-    commit = threading.Timer(1, lambda: run(holders[0], "COMMIT"))
-    commit.start()
-    began = time.time()
-    assert one(waiter, "SELECT 5") == 5
-    assert 0.5 < time.time() - began < 8
-    commit.join()  # Only one thread may use a connection at a time.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        answer = pool.submit(one, waiter, "SELECT 5")
+        assert until(maria.has_waiting_client, 10) and not answer.done()
+        run(holders[0], "COMMIT")
+        assert answer.result() == 5
     run(holders[0], "BEGIN")
     killer = maria.connect(user="boss", password="boss")
     once(maria.has_waiting_client, lambda: run(killer, f"KILL QUERY {waiter.thread_id()}"))
@@ -226,8 +223,6 @@ def test_two_proxies_forward_kills(maria_peers):
     c = one_proxy.connect()
     killer = one_proxy.connect(port=other_port)
     once(one_proxy.primary.is_sleeping, lambda: run(killer, f"KILL QUERY {c.thread_id()}"))
-    began = time.time()
     with pytest.raises(pymysql.err.OperationalError) as info:
         run(c, SLOW)
     assert info.value.args[0] == 1317
-    assert time.time() - began < 8

@@ -5,6 +5,7 @@ internal import Endpoints
 internal import Engines
 internal import Foundation
 internal import Keyring
+internal import Logging
 internal import StorageNode
 internal import Synchronization
 internal import VolumeModel
@@ -290,6 +291,7 @@ extension Supervisor {
         if let host = hosts[record.zone], host.contact == nil, let cluster = try setup.metadata.cluster(record.cluster),
             cluster.writer == id, cluster.state == .available
         {
+            logger.notice("fencing a removed writer whose machine is unreachable", metadata: ["instance": "\(id)"])
             _ = try? backups.recover(cluster.volume)
         }
         try commandLock.withLock { _ in
