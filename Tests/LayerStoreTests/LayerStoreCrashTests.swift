@@ -122,15 +122,12 @@ import VolumeModel
 
         func perform<Value: Sendable>(_ operation: @escaping @Sendable () -> Value) -> Value? {
             let isStarved = state.withLock { $0.isArmed && !$0.hasJustFailed }
-            let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
-            var usual = rlimit()
-            getrlimit(resource, &usual)
-            var none = rlimit(rlim_cur: 0, rlim_max: usual.rlim_max)
-            if isStarved { setrlimit(resource, &none) }
-            errno = 0
-            let result = operation()
-            let hasFailed = errno == EMFILE
-            setrlimit(resource, &usual)
+            func attempt() -> (Value, Bool) {
+                errno = 0
+                let result = operation()
+                return (result, errno == EMFILE)
+            }
+            let (result, hasFailed) = isStarved ? withoutDescriptors(attempt) : attempt()
             state.withLock { state in
                 state.hasJustFailed = hasFailed
                 if hasFailed { state.failures += 1 }

@@ -100,14 +100,8 @@ import VolumeModel
                 _ = try store.blocks(file: FileID(file), range: 0..<14, at: log.position, tail: tail)
             }
         }
-        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
-        var usual = rlimit()
-        getrlimit(resource, &usual)
-        var none = rlimit(rlim_cur: 0, rlim_max: usual.rlim_max)
-        setrlimit(resource, &none)
-        let report = store.scrub(from: ScrubPosition(), bytesMax: .max)
-        let read = Result { try readAll() }
-        setrlimit(resource, &usual)
+        let report = withoutDescriptors { store.scrub(from: ScrubPosition(), bytesMax: .max) }
+        let read: Result<Void, any Error> = withoutDescriptors { Result { try readAll() } }
         #expect(report.damaged.isEmpty && report.isIncomplete && store.statistics.damaged == 0)
         #expect(throws: LayerStoreError.shortage(errno: EMFILE)) { try read.get() }
         try readAll()

@@ -20,11 +20,7 @@ import Testing
         let server = try AdminServer(path: path) { _, _ in AdminReply(ok: true, note: "here") }
         defer { server.stop() }
         try FileManager.default.removeItem(atPath: path)
-        let end = ContinuousClock.now + .seconds(30)
-        while (try? AdminClient(path: path).send(AdminRequest(.status)))?.note != "here" {
-            try #require(ContinuousClock.now < end)
-            Thread.sleep(forTimeInterval: 0.05)
-        }
+        try until { (try? AdminClient(path: path).send(AdminRequest(.status)))?.note == "here" }
     }
 
     @Test func `a region that is starting is not reported as stopped`() throws {

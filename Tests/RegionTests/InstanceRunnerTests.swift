@@ -30,12 +30,8 @@ import VolumeModel
             logger: Logger(label: "test"))
     }
 
-    private func wait(for runner: InstanceRunner, until isDone: () -> Bool) throws {
-        let end = ContinuousClock.now + .seconds(60)
-        while !isDone() {
-            try #require(ContinuousClock.now < end, "\(runner.status())")
-            Thread.sleep(forTimeInterval: 0.01)
-        }
+    private func wait(for runner: InstanceRunner, _ isDone: () -> Bool) throws {
+        try until(state: { "\(runner.status())" }, isDone)
     }
 
     @Test func `a writer that keeps failing to attach reports it in its status`() throws {

@@ -7,18 +7,9 @@ import Region
 import Testing
 
 @Suite struct MetadataCopiesTests {
-    private func wait(for what: String, _ isSo: () -> Bool) throws {
-        let deadline = ContinuousClock.now + .seconds(30)
-        while !isSo() {
-            try #require(ContinuousClock.now < deadline, "there is no \(what)")
-            usleep(10_000)
-        }
-    }
-
     private func wait(for layout: String, in copy: String) throws {
-        try wait(for: "\(layout) in \(copy)") {
-            (try? MetadataStore(path: copy, isReadOnly: true).setting("layout")) == layout
-        }
+        func isCopied() -> Bool { (try? MetadataStore(path: copy, isReadOnly: true).setting("layout")) == layout }
+        try until(state: { "there is no \(layout) in \(copy)" }, isCopied)
     }
 
     /// A directory at one copy's path simulates a temporarily full disk.
@@ -90,11 +81,11 @@ import Testing
         log.logLevel = .debug
         let copies = MetadataCopies(directory: directory, logger: Logger(label: "test") { [log] _ in log })
         try copies.save(metadata)
-        try wait(for: "third attempt") { log.entries.count >= 3 }
+        try until { log.entries.count >= 3 }
         #expect(log.entries.prefix(3).map(\.level) == [.warning, .debug, .debug])
 
         try files.moveItem(atPath: directory.storage("a"), toPath: "\(directory.path)/away")
-        try wait(for: "second reason") { log.entries.count { $0.level == .warning } > 1 }
+        try until { log.entries.count { $0.level == .warning } > 1 }
         try files.createDirectory(atPath: directory.storage("a"), withIntermediateDirectories: false)
         // A change triggers an immediate retry.
         try copies.save(metadata)

@@ -77,7 +77,7 @@ import Testing
         engine.signal(SIGKILL)
         engine.wait()
         // A child forked by another test may hold it briefly.
-        while !LocalSocket.isFree(host: "127.0.0.1", port: port) { usleep(1000) }
+        try until { LocalSocket.isFree(host: "127.0.0.1", port: port) }
     }
 
     @Test func `a responder answers LDAP binds and ignores other requests`() throws {
