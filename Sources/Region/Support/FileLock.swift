@@ -69,27 +69,26 @@ package final class FileLock: Sendable {
 
     /// The id of the process that holds the lock: 0 if the file names none, nil if the lock is free.
     package static func holder(_ path: String) -> Int32? {
-        let fd = open(path, O_RDWR | O_CLOEXEC)
-        guard fd >= 0 else { return nil }
-        defer { close(fd) }
-        guard flock(fd, LOCK_SH | LOCK_NB) != 0 else { return nil }
-        return owner(fd) ?? 0
+        guard let found = probe(path), !found.isFree else { return nil }
+        return found.owner ?? 0
     }
 
     /// Whether the lock certainly has no holder. False if an error prevents the check.
-    static func isFree(_ path: String) -> Bool {
-        let fd = open(path, O_RDWR | O_CLOEXEC)
-        guard fd >= 0 else { return errno == ENOENT }
-        defer { close(fd) }
-        return flock(fd, LOCK_SH | LOCK_NB) == 0
-    }
+    static func isFree(_ path: String) -> Bool { probe(path)?.isFree ?? (errno == ENOENT) }
 
     /// Whether the last holder has exited and left the file behind. Before the first holder, it is missing or empty.
     static func isAbandoned(_ path: String) -> Bool {
+        guard let found = probe(path) else { return false }
+        return found.isFree && found.owner != nil
+    }
+
+    /// Whether the lock can be taken, and the process that its file names. Nil, with `errno` set, if the file cannot be
+    /// opened.
+    private static func probe(_ path: String) -> (isFree: Bool, owner: Int32?)? {
         let fd = open(path, O_RDWR | O_CLOEXEC)
-        guard fd >= 0 else { return false }
+        guard fd >= 0 else { return nil }
         defer { close(fd) }
-        return flock(fd, LOCK_SH | LOCK_NB) == 0 && owner(fd) != nil
+        return (flock(fd, LOCK_SH | LOCK_NB) == 0, owner(fd))
     }
 
     private static func owner(_ fd: Int32) -> Int32? {
