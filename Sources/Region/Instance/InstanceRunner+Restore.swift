@@ -46,7 +46,7 @@ extension InstanceRunner {
                 try? log?.write(contentsOf: Data(reason.utf8))
                 return process.signal(SIGKILL)
             }
-            let last = tellingLine(of: restoreLogFile) ?? "asking the object store for the backup"
+            let last = LogFile.tellingLine(of: restoreLogFile) ?? "asking the object store for the backup"
             state.withLock { if $0.process === process { $0.progress = last } }
             usleep(250_000)
         }
@@ -71,7 +71,7 @@ extension InstanceRunner {
         try killLeftovers()
         guard exit == .code(0) else {
             throw RegionError(
-                "\(ExitReason.recovery) with \(exit): \(lastLine(of: engine.logFile))",
+                "\(ExitReason.recovery) with \(exit): \(LogFile.lastLine(of: engine.logFile))",
                 remedy: "read \(engine.logFile)" + (alternative.map { "; \($0)" } ?? ""))
         }
     }

@@ -268,7 +268,7 @@ extension InstanceRunner {
             restartEngine("restarting: \(dead)")
         } else if engine.settings.engine == .postgres, !found.isReceiving,
             tending.moved.duration(to: .now) > Self.deafPatience,
-            let said = tellingLine(of: engine.logFile, from: tending.logBytes),
+            let said = LogFile.tellingLine(of: engine.logFile, from: tending.logBytes),
             PostgresEngine.endsStreaming(said), let source = engine.settings.replication?.source,
             Ports.isListening(source.port, host: source.host)
         {

@@ -37,7 +37,7 @@ extension InstanceRunner {
         let exit = try spawnAndWait(engine.upgrade(from: former, mount(attachment)), ring: attachment.ringPath)
         try killLeftovers()
         guard exit == .code(0) else {
-            throw RegionError("the conversion ended with \(exit): \(lastLine(of: log))", remedy: "read \(log)")
+            throw RegionError("the conversion ended with \(exit): \(LogFile.lastLine(of: log))", remedy: "read \(log)")
         }
     }
 }

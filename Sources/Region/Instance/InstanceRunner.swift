@@ -456,7 +456,7 @@ package final class InstanceRunner: Sendable {
         try? FileManager.default.removeItem(atPath: restoreStaging)
         guard exit == .code(0) else {
             let what = isSecondary ? "copying the primary cluster ended" : ExitReason.filling
-            throw RegionError("\(what) with \(exit): \(lastLine(of: log))", remedy: "read \(log)")
+            throw RegionError("\(what) with \(exit): \(LogFile.lastLine(of: log))", remedy: "read \(log)")
         }
         if role.origin != nil {
             // The previous ring belonged to our account, not the engine's.
@@ -551,7 +551,7 @@ package final class InstanceRunner: Sendable {
             return state.endedByItself ? .loss : .restart
         }
         guard case .loss = end else { return end }
-        let last = tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }) ?? "no log"
+        let last = LogFile.tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }) ?? "no log"
         logger.warning("the engine ended", metadata: ["instance": "\(role.id)", "exit": "\(exit)", "log": "\(last)"])
         // A killed engine has had no chance to log why.
         let reason = "\(ExitReason.engine) with \(exit)" + (exit == .signal(SIGKILL) ? "" : ": \(last)")
