@@ -8,6 +8,7 @@ SOURCES = real.c start.c paths.c table.c ring.c locks.c absent.c fetch.c descrip
 HEADERS = shim.h exports.h intercept.def $(wildcard ../Sources/CBorealis/include/*.h) Makefile
 LIBRARY = $(OUT)/libborealis_shim.so
 PLUGIN = $(OUT)/borealis_login.so
+CALLS = tests/calls.c tests/calls_absent.c tests/calls_sockets.c
 TESTS = $(OUT)/unit $(OUT)/mirror $(OUT)/calls $(OUT)/requests $(OUT)/bench
 
 all: $(LIBRARY) $(PLUGIN)
@@ -35,8 +36,8 @@ $(OUT)/unit: tests/unit.c diff.c paths.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/unit.c diff.c paths.c
 $(OUT)/mirror: tests/mirror.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/mirror.c -lpthread
-$(OUT)/calls: tests/calls.c tests/must.h $(HEADERS)
-	$(CC) $(FLAGS) -o $@ tests/calls.c -lpthread
+$(OUT)/calls: $(CALLS) tests/calls.h tests/must.h $(HEADERS)
+	$(CC) $(FLAGS) -o $@ $(CALLS) -lpthread
 $(OUT)/requests: tests/requests.c tests/must.h $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/requests.c -lpthread
 $(OUT)/bench: tests/bench.c $(HEADERS)
