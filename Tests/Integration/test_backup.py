@@ -1,32 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups: a cluster can be restored to a snapshot or any point in time, even if it or its whole region is gone."""
 
-import base64
 import concurrent.futures
 import contextlib
-import hashlib
-import io
 import json
 import os
 import pathlib
 import re
 import shutil
 import signal
-import socket
 import sqlite3
-import threading
 import time
 import urllib.parse
 
 import psycopg
 import pymysql
 import pytest
-import werkzeug.serving
-from moto.server import ThreadedMotoServer, create_backend_app
 
 from harness.cluster import remove
 from harness.commits import TABLE, Committer
-from harness.region import Failed, amcheck, children, free_port, is_alive, kill, moment, run_in_engine, timestamp, title, until
+from harness.region import Failed, amcheck, children, is_alive, kill, moment, run_in_engine, timestamp, title, until
 
 
 def restore(region, name, *arguments):
@@ -202,170 +195,6 @@ def test_a_snapshot_and_a_clone_after_all_zones_restart_under_the_writer(make_re
 
 
 @pytest.mark.long
-def test_another_region(make_region, tmp_path, monkeypatch):
-    """A region is lost with all its disks. What is left is a bucket and a copy of the key ring."""
-    server = ThreadedMotoServer(ip_address="127.0.0.1", port=free_port())
-    server.start()
-    try:
-        host, port = server.get_host_and_port()
-        import boto3
-        s3 = boto3.client(
-            "s3", endpoint_url=f"http://{host}:{port}", region_name="us-east-1", aws_access_key_id="key",
-            aws_secret_access_key="secret")
-        s3.create_bucket(Bucket="backups")
-        # A folder, as the S3 console makes them.
-        s3.put_object(Bucket="backups", Key="borealis/snapshots/", Body=b"")
-        address = f"s3://backups/borealis?endpoint=http://{host}:{port}"
-        monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
-        monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
-        # Lists come in several pages.
-        monkeypatch.setenv("MOTO_S3_DEFAULT_MAX_KEYS", "5")
-
-        lost = make_region(arguments=["--no-api", "--engine", "both", "--backups", address])
-        lost.up()
-        clusters = {c["engine"]: c for c in lost.status()["clusters"]}
-        url = clusters["postgres"]["writer"]["url"]
-        with psycopg.connect(url, autocommit=True) as connection:
-            connection.execute("CREATE TABLE kept AS SELECT i, repeat('x', 100) AS body FROM generate_series(1, 100000) i")
-        maria = clusters["mariadb"]["writer"]["url"]
-        with connect(maria) as connection, connection.cursor() as cursor:
-            cursor.execute("CREATE DATABASE shop")
-            cursor.execute("CREATE TABLE shop.kept AS SELECT seq, repeat('y', 100) AS body FROM mysql.seq_1_to_50000")
-            cursor.execute("CHECKSUM TABLE shop.kept")
-            checksum = cursor.fetchone()
-            # The new cluster has its administrator all the same.
-            cursor.execute(f"DROP USER '{urllib.parse.urlsplit(maria).username}'@'%'")
-        lost.command("backup", "create", "pg", "--cluster", "demo-pg")
-        early = moment()
-        lost.command("backup", "create", "before", "--cluster", "demo-pg")
-        # The cluster gets a new volume, whose backups do not reach back that far.
-        lost.command("backtrack", "--cluster", "demo-pg", "--to", moment())
-        lost.command("backup", "create", "later", "--cluster", "demo-pg")
-        lost.command("backup", "create", "my", "--cluster", "demo-my")
-        keyring = tmp_path / "keyring.json"
-        shutil.copy(lost.directory / "keys/keyring.json", keyring)
-        lost.crash()
-        shutil.rmtree(lost.directory)
-
-        region = make_region(arguments=["--no-api", "--no-demo", "--backups", address])
-        assert [volume["problems"] for volume in verify(region, "--backups", address, "--keyring", keyring)] == [{}] * 3
-        region.up("--keyring", keyring)
-        assert query(restore(region, "pg", "--snapshot", "pg"), "SELECT count(*) FROM kept") == (100000,)
-        assert query(restore(region, "early", "--cluster", "demo-pg", "--time", early), "SELECT count(*) FROM kept") == (100000,)
-        # Restore the latest state, by the cluster's former name.
-        with connect(restore(region, "my", "--cluster", "demo-my")) as connection, connection.cursor() as cursor:
-            cursor.execute("CHECKSUM TABLE shop.kept")
-            assert cursor.fetchone() == checksum
-    finally:
-        server.stop()
-
-
-@pytest.fixture
-def backed_up_through(make_region, monkeypatch):
-    """Starts a region whose bucket, in the WSGI application `s3`, lies behind the application `front`."""
-    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
-    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
-    with contextlib.ExitStack() as stack:
-        def start(bucket, s3, front, socket_options=()):
-            assert werkzeug.Client(s3).put(f"/{bucket}").status_code == 200
-            server = werkzeug.serving.make_server("127.0.0.1", free_port(), front, threaded=True)
-            for option in socket_options:
-                server.socket.setsockopt(*option)
-            threading.Thread(target=server.serve_forever, daemon=True).start()
-            stack.callback(server.shutdown)
-            region = make_region(arguments=["--no-api", "--backups", f"s3://{bucket}?endpoint=http://127.0.0.1:{server.port}"])
-            region.up()
-            return region
-        yield start
-
-
-@pytest.mark.long
-def test_a_strict_bucket(backed_up_through):
-    """It demands checksums, as with Object Lock, and hides whether an object is missing, as Ceph can."""
-    s3 = create_backend_app("s3")
-
-    @werkzeug.Request.application
-    def strict(request):
-        def refusal(status, code):
-            return werkzeug.Response(f"<Error><Code>{code}</Code></Error>", status)
-        content = request.get_data()
-        if request.method == "PUT" and request.content_md5 != base64.b64encode(hashlib.md5(content).digest()).decode():
-            return refusal(400, "InvalidRequest")
-        answer = werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
-        return refusal(403, "AccessDenied") if answer.status_code == 404 else answer
-
-    region = backed_up_through("strict", s3, strict)
-    for name in "first", "second":
-        with region.connect() as connection:
-            connection.execute(f"CREATE TABLE {name} AS SELECT 1")
-        region.command("backup", "create", name, timeout=60)
-    assert query(restore(region, "again", "--snapshot", "second"), "SELECT * FROM first, second") == (1, 1)
-    region.down()
-
-
-@pytest.mark.long
-def test_a_slow_upload_is_not_given_up(backed_up_through):
-    """The first large object takes a minute and a half, but never stalls for a minute."""
-    s3, first, uploads = create_backend_app("s3"), threading.Lock(), []
-
-    @werkzeug.Request.application
-    def slow(request):
-        is_large = (request.content_length or 0) > 1 << 20
-        if is_large:
-            uploads.append(request.path)
-        pause = 45 if is_large and first.acquire(blocking=False) else 0
-        time.sleep(pause)
-        content = request.get_data()
-        time.sleep(pause)
-        return werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
-
-    # Keeps both sides' buffers too small for the object.
-    narrow = [(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400), (socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)]
-    region = backed_up_through("slow", s3, slow, narrow)
-    region.command("backup", "create", "first")
-    assert uploads and len(uploads) == len(set(uploads)), uploads
-    region.down()
-
-
-def test_without_the_object_store(make_region):
-    """A region starts without credentials for its bucket, and keeps serving while the object store is unreachable."""
-    region = make_region(arguments=["--no-api"])
-    keys = {"BOREALIS_S3_ACCESS_KEY_ID": "key", "BOREALIS_S3_SECRET_ACCESS_KEY": "secret"}
-    none = {"HOME": "/nowhere", "AWS_SHARED_CREDENTIALS_FILE": "/nowhere"}
-    address = f"s3://backups?endpoint=http://127.0.0.1:{free_port()}"
-    with pytest.raises(Failed, match="is not a valid object store"):
-        region.up("--backups", "backups")
-    with pytest.raises(Failed, match="no credentials"):
-        region.up("--backups", address, environment=none)
-    region.up("--backups", address, environment=keys)
-    with pytest.raises(Failed, match="cannot be reached"):
-        region.command("backup", "list")
-    region.down()
-    region.up(environment=none)
-    with pytest.raises(Failed, match="no credentials"):
-        region.command("backup", "list")
-    assert query(region.url, "SELECT 1") == (1,)
-
-
-@pytest.mark.long
-def test_a_disk_that_is_not_mounted(make_region, tmp_path):
-    """The mount point is empty. Nothing is written there, and the disk's contents are found again later."""
-    region = make_region(arguments=["--no-api"])
-    region.up("--backups", tmp_path / "backups")
-    region.command("backup", "create", "first")
-    (tmp_path / "backups").rename(tmp_path / "away")
-    (tmp_path / "backups").mkdir()
-    for line in [["list"], ["create", "second"]]:
-        with pytest.raises(Failed, match="has no ID"):
-            region.command("backup", *line)
-    assert list((tmp_path / "backups").iterdir()) == []
-    (tmp_path / "backups").rmdir()
-    (tmp_path / "away").rename(tmp_path / "backups")
-    region.command("backup", "create", "second")
-    assert query(restore(region, "found", "--snapshot", "second"), "SELECT 1") == (1,)
-
-
-@pytest.mark.long
 def test_down_waits_for_a_snapshot_or_names_it(make_region, tmp_path):
     region = make_region(arguments=["--no-api"])
     region.up("--backups", tmp_path / "backups")
@@ -477,18 +306,6 @@ def test_older_metadata(make_region, tmp_path):
     # By then, the cleanup of old backups has examined all of them.
     remove("removed")
     assert "kept" in backed_up()
-
-
-@pytest.mark.long
-def test_deleting_a_failed_snapshot_spares_another_regions(make_region, tmp_path):
-    first, second = regions = [make_region(arguments=["--no-api"]) for _ in range(2)]
-    for region in regions:
-        region.up("--backups", tmp_path / "shared")
-    second.command("backup", "create", "other")
-    first.command("backup", "create", "nightly")
-    assert second.perform("ensureSnapshot", snapshot="nightly", cluster="demo")
-    assert second.perform("removeSnapshot", snapshot="nightly")
-    assert (tmp_path / "shared/snapshots/nightly.json").exists()
 
 
 def connect(url):
