@@ -112,7 +112,7 @@ package actor GlobalReconciler {
         await link.note(counts ? progress : nil, of: global.id)
         guard global.primary == account.region else { return }
         if global.isHandingOver {
-            try await handOver(global, after: writer?.replayed)
+            try await handOver(global, after: writer?.replayed, of: cluster.engine)
         } else if global.transition != nil, let writer, writer.isAvailable, writer.replayed == nil {
             try await change(global) { $0.transition = nil }
         } else {
@@ -196,9 +196,12 @@ package actor GlobalReconciler {
     }
 
     /// - Parameter end: the end of the primary cluster's log, once it has stopped accepting writes
-    private func handOver(_ global: GlobalClusterRecord, after end: UInt64?) async throws {
+    private func handOver(_ global: GlobalClusterRecord, after end: UInt64?, of engine: EngineKind) async throws {
         guard let transition = global.transition else { return }
-        if let end, let position = await link.progress(of: global, in: transition.to)?.position, position >= end {
+        // A MariaDB secondary that is beyond the end has another history.
+        if let end, let position = await link.progress(of: global, in: transition.to)?.position,
+            engine == .mariadb ? position == end : position >= end
+        {
             try await change(global) { $0.handOver() }
             return logger.notice(
                 "switched the primary cluster over to another region",

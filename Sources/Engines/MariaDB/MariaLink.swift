@@ -138,7 +138,7 @@ final class MariaLink: EngineLink {
                 replayedMicroseconds: nil, isReceiving: false, dead: "replay is too busy to switch to the new writer")
         }
         let now = try session.progress()
-        let (beat, start) = try heartbeat()
+        let (beat, start, resets) = try heartbeat()
         var state = ReplicaState(
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
         if replication.settings.isReader {
@@ -147,6 +147,10 @@ final class MariaLink: EngineLink {
             if state.dead == nil, try isLockedOut(at: beat) { state.dead = "a client's lock is blocking replay" }
         } else {
             try secondary.judge(&state, now, start: start)
+            // A switchover compares positions, so those before and after a reset must differ. If no heartbeat has
+            // counted the last reset, the end of the log is unknown.
+            state.position = state.position.map { $0 &+ (resets << 56) }
+            if state.isAtEnd, try isHistoryNew() { state.isAtEnd = false }
             // Unlike a reader it is not restarted, because its relay log may have the last copy of some commits.
             if try isLockedOut(at: beat) {
                 try secondary.endSessions(Self.isClient(besides: replication.settings.account))
@@ -224,10 +228,14 @@ final class MariaLink: EngineLink {
 
     func close() { session.leave() }
 
-    private func heartbeat() throws -> (beat: Int64?, start: String?) {
+    /// `resets` is how far the history's row has moved from its first id.
+    private func heartbeat() throws -> (beat: Int64?, start: String?, resets: UInt64) {
         let rows = try session.run("SELECT id, at FROM \(MariaReplication.heartbeat)")
         func at(_ id: Int) -> String? { rows.first { $0["id"] == "\(id)" }?["at"] }
-        return (at(MariaReplication.beatRow).flatMap { Int64($0) }, at(MariaReplication.startRow))
+        let ids = MariaReplication.historyRows
+        let history = rows.compactMap { Int($0["id"] ?? "") }.first { ids.contains($0) } ?? ids.lowerBound
+        let beat = at(MariaReplication.beatRow).flatMap { Int64($0) }
+        return (beat, at(MariaReplication.startRow), UInt64(history - ids.lowerBound))
     }
 
     private func problemOfChange(to start: String) throws -> String? {

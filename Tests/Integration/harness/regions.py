@@ -69,6 +69,10 @@ class Regions:
         rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name, WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
 
     def switch_over(self, name):
+        self.begin_switchover(name)
+        self.wait_primary(name)
+
+    def begin_switchover(self, name):
         def is_accepted():
             try:
                 return self.rds[name].switchover_global_cluster(
@@ -77,7 +81,6 @@ class Regions:
                 # The primary's region may learn of a secondary's restart only after that is over.
                 assert "not currently replicating" in str(error), error
         until(f"a switchover to {name} is accepted", is_accepted, 30, context=self.context)
-        self.wait_primary(name)
 
     def fail_over(self, name):
         self.rds[name].failover_global_cluster(

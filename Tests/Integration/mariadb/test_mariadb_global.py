@@ -217,6 +217,38 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
     agree(regions, AWAY, HOME)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("is_noticed", [False, True])
+def test_a_switchover_loses_nothing_after_the_binlog_is_reset(regions, is_noticed):
+    """It is abandoned, unless the secondary is rebuilt in time."""
+    def wait_for_heartbeat(connection):
+        until("the new binlog has its mark", lambda: "-999999-" in connection.value("SELECT @@gtid_binlog_state"), 30)
+
+    insert = "INSERT INTO commits.heard (n) SELECT MAX(n) + 1 FROM commits.heard"
+    with regions.connect(AWAY) as connection:
+        connection.execute("RESET MASTER")
+        if is_noticed:
+            wait_for_heartbeat(connection)
+        connection.execute(insert)
+        acknowledged = set(MariaCommitter.numbers(connection))
+    regions.begin_switchover(HOME)
+    until("the switchover has ended", lambda: regions.describe(AWAY)["Status"] == "available", 180, context=regions.context)
+    primary = AWAY if regions.is_writer(AWAY) else HOME
+    later = MariaCommitter([regions.url(primary)], first=max(acknowledged) + 1)
+    later.start()
+    later.wait(5)
+    later.stop()
+    with regions.connect(primary) as connection:
+        assert acknowledged <= set(MariaCommitter.numbers(connection))
+        # Only a secondary that follows the new binlog gets this row.
+        wait_for_heartbeat(connection)
+        connection.execute(insert)
+    regions.wait_same()
+    regions.wait_primary(primary)
+    if primary == HOME:
+        regions.switch_over(AWAY)
+
+
 def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[HOME].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(HOME))
     alone = MariaCommitter([regions.url(HOME)], first=10**6)
