@@ -63,6 +63,10 @@ static int take(int fd, int flags, const char *path, struct stat *st) {
 }
 
 static int create(int dir, const char *path, const char *relative, int flags, int asked, mode_t mode) {
+    if (bx.refused_path[0] && strcmp(relative, bx.refused_path) == 0) {
+        errno = EPERM;
+        return -1;
+    }
     const uint64_t id = bx_new_file_id();
     bx_entry *entry;
     if (bx_begin(&entry, BX_OP_CREATE, id, mode & 07777, relative, NULL) != 0) return -1;

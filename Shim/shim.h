@@ -77,6 +77,7 @@ struct bx_state {
     const char *patterns[BX_PATTERNS];
     int pattern_count;
     char synced_name[256]; // files of this name are opened as if with O_SYNC, because the engine does not sync them
+    char refused_path[256]; // a path in the volume at which open creates no file
     char vital_pattern[256]; // paths in the volume: see vital.c
 };
 extern struct bx_state bx;

@@ -110,6 +110,8 @@ void bx_start(void) {
         if (local) split_patterns(local);
         const char *synced = getenv("BOREALIS_SYNCED");
         if (synced) snprintf(bx.synced_name, sizeof bx.synced_name, "%s", synced);
+        const char *refused = getenv("BOREALIS_REFUSED");
+        if (refused) snprintf(bx.refused_path, sizeof bx.refused_path, "%s", refused);
         const char *vital = getenv("BOREALIS_VITAL");
         if (vital) snprintf(bx.vital_pattern, sizeof bx.vital_pattern, "%s", vital);
         map_ring(ring);

@@ -198,6 +198,12 @@ test_interrupted() {
     (cd "$work/interrupted" && mirror nobody interrupted --mirror "$work/interrupted.mirror" -- "$out/calls" --interrupted)
 }
 
+test_refused() { # one path cannot be created, however it is spelled
+    fresh nobody refused
+    (cd "$work/refused" && mirror nobody refused --local-mode --mirror "$work/refused.mirror" -- env BOREALIS_REFUSED=d/no \
+        sh -c 'mkdir d && touch no d/not && cd d && ! tee no </dev/null && ! touch ../d/no && [ ! -e no ]')
+}
+
 test_postgres() {
     fresh postgres pg pg.sock
     mirror postgres pg --mirror "$work/pg.mirror" --local "$pg_local" -- "$pg_bin/initdb" -D "$work/pg" -A trust -U postgres --locale=C &&
@@ -266,7 +272,7 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted"
+    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted refused"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else

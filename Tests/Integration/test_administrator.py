@@ -55,7 +55,11 @@ def test_readers_keep_their_account(region):
 def test_a_reader_that_is_promoted_by_hand_is_a_reader_again(region):
     [before] = region.cluster()["readers"]
     with reader(region) as connection:
-        connection.execute("SELECT pg_promote(false)")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege, match="promote"):
+            connection.execute("SELECT pg_promote(false)")
+        # A superuser can get around that.
+        connection.execute(
+            "COPY (SELECT 1) TO PROGRAM 'cat >other && mv other promote && kill -USR1 $(head -n 1 postmaster.pid)'")
     region.wait("the reader remounts", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
     assert is_replicated(region, 4)
 

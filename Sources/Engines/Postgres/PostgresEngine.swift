@@ -336,12 +336,14 @@ package struct PostgresEngine: EngineAdapter {
         """
 
     func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
-        let variables = [
+        let variables: [String: String?] = [
             "PATH": "\(settings.binaries):/usr/local/bin:/usr/bin:/bin",
             // The files that `archive_command` may read, relative to the data directory: see Shim/archive.c.
             "BOREALIS_ARCHIVED": "pg_wal/[0-9]*",
             // The files that recovery must not take for shorter than they are: see Shim/vital.c.
             "BOREALIS_REPLAYED": "*/pg_wal/*",
+            // `pg_promote()` fails without this file. A promoted reader would acknowledge writes and lose them.
+            "BOREALIS_REFUSED": settings.replication?.isReader == true ? "\(dataDirectory)/promote" : nil,
             // Ignore the machine's ldap.conf.
             "LDAPNOINIT": "1",
         ]
