@@ -150,6 +150,17 @@ def test_a_clone_waits_for_no_standby_and_leaves_subscriptions_to_its_source(reg
         assert connection.execute("SELECT subenabled FROM pg_subscription").fetchone() == (False,)
 
 
+@pytest.mark.long
+def test_a_clone_hides_the_origins_without_which_pglogical_does_not_connect(own):
+    with own.connect() as connection:
+        for name in ["pgl_shop_provider_feed", "pglike"]:
+            connection.execute("SELECT pg_replication_origin_create(%s)", [name])
+    url = json.loads(own.command("clone", "spare", "--json", timeout=60).stdout)["url"]
+    with psycopg.connect(url) as connection:
+        names = connection.execute("SELECT roname FROM pg_replication_origin ORDER BY roident").fetchall()
+    assert names == [("disabled_1_pgl_shop_provider_feed",), ("pglike",)]
+
+
 def test_a_setting_that_prevents_startup_is_reverted(region):
     with region.connect() as connection:
         connection.execute("ALTER SYSTEM SET shared_preload_libraries = absent")

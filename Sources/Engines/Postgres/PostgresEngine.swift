@@ -197,19 +197,23 @@ package struct PostgresEngine: EngineAdapter {
     /// Single-user mode has no networking and needs no password. The administrator may have been renamed in the backup.
     ///
     /// Subscriptions are disabled. Their slots are ahead of the copy, and may be in use: a source that is still running
-    /// would miss whatever the copy confirms.
+    /// would miss whatever the copy confirms. Those of pglogical are not in a shared catalog, but their replication
+    /// origins are. A worker that does not find its origin exits before it connects.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let statements = "\(settings.directory)/adoption.sql"
         let name = PostgresLink.identifier(settings.superuser)
         let isMissing = "NOT EXISTS (SELECT FROM pg_roles WHERE rolname = \(PostgresLink.literal(settings.superuser)))"
         let making = "BEGIN IF \(isMissing) THEN CREATE ROLE \(name); END IF; END"
         let verifier = PostgresLink.literal(Self.passwordVerifier(of: settings.password))
+        // The id keeps the name unique in a copy of a copy.
+        let disabled = "pg_catalog.format('disabled_%s_%s', roident, roname)"
         try writeOwn(
             """
             SET default_transaction_read_only = off
             DO \(PostgresLink.literal(making))
             ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'
             UPDATE pg_catalog.pg_subscription SET subenabled = false
+            UPDATE pg_catalog.pg_replication_origin SET roname = \(disabled) WHERE roname ~ '^pgl_'
 
             """, to: statements)
         return server(mount, mode: Self.singleUser, statements: statements)
