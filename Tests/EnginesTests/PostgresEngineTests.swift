@@ -214,6 +214,20 @@ import Testing
         #expect(try rules() == ["hostssl all +rds_iam all reject", reject] + others)
     }
 
+    @Test(arguments: [nil, "off"] as [String?])
+    func `pg_cron uses background workers unless told otherwise`(asked: String?) throws {
+        let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        let name = "cron.use_background_workers"
+        let settings = EngineSettings(
+            engine: .postgres, binaries: path, account: nil, directory: "\(path)/engine", host: "127.67.0.2",
+            port: 5432, superuser: "postgres", password: "secret", overrides: asked.map { [name: $0] } ?? [:])
+        try PostgresEngine(settings).prepare()
+        let configuration = try String(contentsOfFile: "\(path)/engine/postgresql.conf", encoding: .utf8)
+        #expect(configuration.contains("\n\(name) = 'on'") == (asked == nil))
+    }
+
     @Test func `a writer has TLS if its settings say so`() {
         for settings: [String: String] in [["ssl": "1"], ["ssl": "ON"], ["ssl": "off", "rds.force_ssl": "1"]] {
             #expect(EngineKind.postgres.hasTLS(settings), "\(settings)")

@@ -94,6 +94,9 @@ package struct PostgresConfiguration: Sendable {
         Setting(name: "timezone", value: "UTC", reason: "Aurora's default"),
         Setting(name: "log_timezone", value: "UTC", reason: "one time zone for all logs in a region"),
         Setting(name: "log_checkpoints", value: "off", reason: "twice a minute is noise"),
+        Setting(
+            name: "cron.use_background_workers", value: "on",
+            reason: "pg_cron's jobs cannot log in at localhost; ignored unless it is loaded"),
     ]
 
     /// For an engine whose commits wake several storage processes.
