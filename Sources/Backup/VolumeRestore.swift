@@ -16,6 +16,8 @@ internal import VolumeModel
 package struct RestoreSource: Codable, Hashable, Sendable {
     /// The object store's address.
     package var store: String
+    /// Where the region keeps its backups now, if that has changed. They may have been moved there.
+    package var newerStore: String?
     package var volume: String
     /// The restore point's LSN, which is also the LSN to restore unless `time` is set.
     package var point: UInt64
@@ -57,8 +59,20 @@ package struct VolumeRestore {
         self.source = source
         self.volume = volume
         self.staging = staging
-        catalog = BackupCatalog(try openObjectStore(source.store, environment: environment))
+        catalog = try Self.findCatalog(of: source, volume, environment: environment)
         dataKey = try keys.unwrap(source.dataKey, context: VolumeKeys.context(volume))
+    }
+
+    /// Prefers the original store: a copy in the newer one may not be complete yet.
+    private static func findCatalog(
+        of source: RestoreSource, _ volume: VolumeID, environment: [String: String]
+    ) throws -> BackupCatalog {
+        func opened(_ address: String) throws -> BackupCatalog {
+            BackupCatalog(try openObjectStore(address, environment: environment))
+        }
+        func hasPoint(_ address: String) -> Bool { (try? opened(address).point(source.point, of: volume)) != nil }
+        if let newer = source.newerStore, !hasPoint(source.store), hasPoint(newer) { return try opened(newer) }
+        return try opened(source.store)
     }
 
     /// - Parameters:

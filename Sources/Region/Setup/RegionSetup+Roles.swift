@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import Backup
 internal import Crypto
 internal import Engines
 internal import Foundation
@@ -146,6 +147,11 @@ extension RegionSetup {
         if cluster.engine.hasReaders(binaries: programs.binaries) {
             engine.replication = try replication(of: record, in: cluster)
         }
+        var origin = cluster.state == .creating && engine.replication?.isPrimary != false ? cluster.origin : nil
+        if let former = origin?.store {
+            let current = try backupAddress()
+            if current != former { origin?.newerStore = current }
+        }
         return RoleConfiguration.Instance(
             id: record.id, cluster: cluster.id, volume: "\(cluster.volume)", directory: path,
             groupBytes: volume.groupBytes, chunkBytes: volume.chunkBytes,
@@ -154,8 +160,7 @@ extension RegionSetup {
             nodes: try nodes(of: cluster).map { "\($0)" }, engine: engine,
             localAt: isWriter ? nil : 0, mayCreate: isWriter && cluster.state != .available,
             isCloned: cluster.state == .cloned ? true : nil, isUpgrading: cluster.isUpgrading ? true : nil,
-            origin: cluster.state == .creating && engine.replication?.isPrimary != false ? cluster.origin : nil,
-            generation: record.generation,
+            origin: origin, generation: record.generation,
             isLocked: keyObstacle(to: cluster) == nil ? nil : true, account: cluster.account)
     }
 

@@ -85,9 +85,10 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
 
         /// What a restored directory holds: the text of each file, and where links lead.
-        func restore(_ point: RestorePoint, time: UInt64? = nil) throws -> [String: String] {
-            let order = RestoreSource(
+        func restore(_ point: RestorePoint, time: UInt64? = nil, newerStore: String? = nil) throws -> [String: String] {
+            var order = RestoreSource(
                 store: catalog.store.address, volume: "\(volume)", point: point.lsn, time: time, note: note)
+            order.newerStore = newerStore
             let root = "\(scratch)/restored-\(UUID())"
             try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
             try VolumeRestore(order, keys: keyring, environment: [:], staging: "\(scratch)/layers")
@@ -547,6 +548,18 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             #expect(try layers().filter { before.keys.contains($0.key) } == before)
             try fixture.store.put(name, document)
             #expect(try fixture.restore(lost) == ["a": "\(points)"])
+        }
+    }
+
+    @Test func `a restore reads from a newer store once the backups have been moved there`() throws {
+        try run { fixture, ring in
+            ring.create("a", as: 1, "1")
+            try Self.settle(fixture, ring)
+            let point = try fixture.take()
+            let newer = "\(fixture.scratch)/newer"
+            #expect(try fixture.restore(point, newerStore: newer) == ["a": "1"])
+            try FileManager.default.moveItem(atPath: fixture.store.address, toPath: newer)
+            #expect(try fixture.restore(point, newerStore: newer) == ["a": "1"])
         }
     }
 
