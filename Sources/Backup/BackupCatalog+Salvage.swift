@@ -30,14 +30,22 @@ extension BackupCatalog {
         return (segment, false)
     }
 
-    /// The numbers of layers that are in the store: at least the segment's own, and all later ones.
+    /// The numbers of layers that are in the store: at least the segment's own, and all later ones. One of its own
+    /// counts only if it has the right size.
     ///
     /// Weeks of history can be a million layers. Their names are listed in runs of 4,096 that share a prefix, and runs
     /// that only older restore points use are skipped.
     func layers(_ volume: VolumeID, _ group: GroupID, around segment: ArchivedSegment) throws -> Set<UInt32> {
         var runs = Set(segment.layers.map { String(Self.name(volume, group, layer: $0.number).dropLast(3)) }).sorted()
-        let later = try store.list("\(volume)/\(group)/layer-", after: runs.popLast() ?? "")
-        return Set(Self.numbers(in: try later + runs.flatMap(store.list)))
+        var listed = try store.objects("\(volume)/\(group)/layer-", after: runs.popLast() ?? "")
+        for run in runs { listed += try store.objects(run, after: "") }
+        var sizes: [String: UInt64] = [:]
+        for layer in segment.layers { sizes[Self.name(volume, group, layer: layer.number)] = layer.bytes }
+        listed.removeAll { object in
+            guard let found = object.bytes, let expected = sizes[object.name] else { return false }
+            return found != expected
+        }
+        return Set(Self.numbers(in: listed.map(\.name)))
     }
 
     private static func numbers<Number: FixedWidthInteger>(in names: [String]) -> [Number] {

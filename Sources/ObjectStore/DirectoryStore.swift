@@ -41,10 +41,10 @@ package struct DirectoryStore: ObjectStore {
 
     package func get(_ name: String, file target: String) throws { try link(path(name), as: target) }
 
-    package func list(_ prefix: String, after start: String) throws -> [String] {
+    package func objects(_ prefix: String, after start: String) throws -> [ListedObject] {
         // The last part of the prefix may be the beginning of a name.
         let folder = prefix.lastIndex(of: "/").map { String(prefix[...$0]) } ?? ""
-        var found: [String] = []
+        var found: [ListedObject] = []
         var pending = [folder]
         while let folder = pending.popLast() {
             for name in try Directory.namesIfPresent(in: path(folder)) {
@@ -59,10 +59,14 @@ package struct DirectoryStore: ObjectStore {
                     if errno == ENOENT { continue }
                     throw ObjectStoreError.system("stat", path(full))
                 }
-                if info.st_mode & S_IFMT == S_IFDIR { pending.append(full + "/") } else { found.append(full) }
+                if info.st_mode & S_IFMT == S_IFDIR {
+                    pending.append(full + "/")
+                } else {
+                    found.append(ListedObject(name: full, bytes: UInt64(info.st_size)))
+                }
             }
         }
-        return found.filter { $0 > start }.sorted()
+        return found.filter { $0.name > start }
     }
 
     private func removeIfLeft(_ path: String) {

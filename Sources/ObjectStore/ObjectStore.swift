@@ -18,13 +18,24 @@ package protocol ObjectStore: Sendable {
     /// Fetches an object into a new file, which must never be modified.
     /// - Throws: on any failure, including a missing object
     func get(_ name: String, file path: String) throws
-    /// Returns the names with this prefix that sort after `start`, in ascending order.
-    func list(_ prefix: String, after start: String) throws -> [String]
+    /// Returns the objects whose names have this prefix and sort after `start`, in any order.
+    func objects(_ prefix: String, after start: String) throws -> [ListedObject]
     /// Removing a missing object is not an error.
     func remove(_ name: String) throws
 }
 
+package struct ListedObject: Sendable {
+    package let name: String
+    /// Nil if the store does not tell.
+    package let bytes: UInt64?
+}
+
 extension ObjectStore {
+    /// Returns the names with this prefix that sort after `start`, in ascending order.
+    package func list(_ prefix: String, after start: String) throws -> [String] {
+        try objects(prefix, after: start).map(\.name).sorted()
+    }
+
     /// Returns all names with this prefix, in ascending order.
     package func list(_ prefix: String) throws -> [String] { try list(prefix, after: "") }
 }

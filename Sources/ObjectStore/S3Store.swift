@@ -82,15 +82,19 @@ struct S3Store: ObjectStore {
         }
     }
 
-    func list(_ prefix: String, after start: String) throws -> [String] {
-        var found: [String] = []
+    func objects(_ prefix: String, after start: String) throws -> [ListedObject] {
+        var found: [ListedObject] = []
         var next: String?
         repeat {
             var query = [("list-type", "2"), ("prefix", bucket.prefix + prefix)]
             if let next { query.append(("continuation-token", next)) }
             if next == nil, !start.isEmpty { query.append(("start-after", bucket.prefix + start)) }
             let page = String(buffer: try request(.GET, nil, query: query).body)
-            found += Self.values(of: "Key", in: page).map { String($0.dropFirst(bucket.prefix.count)) }
+            let (keys, sizes) = (Self.values(of: "Key", in: page), Self.values(of: "Size", in: page))
+            for (index, key) in keys.enumerated() {
+                let bytes = sizes.count == keys.count ? UInt64(sizes[index]) : nil
+                found.append(ListedObject(name: String(key.dropFirst(bucket.prefix.count)), bytes: bytes))
+            }
             let isTruncated = Self.values(of: "IsTruncated", in: page).first?.lowercased()
             let tokens = isTruncated == "true" ? Self.values(of: "NextContinuationToken", in: page) : []
             // A server that ignores the token repeats it forever.
@@ -102,7 +106,7 @@ struct S3Store: ObjectStore {
                     remedy: "check the address, or use another server")
             }
         } while next != nil
-        return found.filter { $0 > start }.sorted()
+        return found.filter { $0.name > start }
     }
 
     func remove(_ name: String) throws {

@@ -62,6 +62,9 @@ struct BackupStore: ObjectStore {
 
     func get(_ name: String) throws -> Data? { try store.get(name) }
     func get(_ name: String, file path: String) throws { try store.get(name, file: path) }
-    func list(_ prefix: String, after start: String) throws -> [String] { try store.list(prefix, after: start) }
     func remove(_ name: String) throws { try store.remove(name) }
+
+    func objects(_ prefix: String, after start: String) throws -> [ListedObject] {
+        try store.objects(prefix, after: start)
+    }
 }

@@ -34,10 +34,10 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     func put(_ name: String, _ content: Data) throws { try inner.put(name, content) }
     func get(_ name: String, file path: String) throws { try inner.get(name, file: path) }
 
-    func list(_ prefix: String, after start: String) throws -> [String] {
-        let names = try inner.list(prefix, after: start)
-        listed += names.count
-        return names
+    func objects(_ prefix: String, after start: String) throws -> [ListedObject] {
+        let found = try inner.objects(prefix, after: start)
+        listed += found.count
+        return found
     }
 
     func get(_ name: String) throws -> Data? {
@@ -560,6 +560,18 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             #expect(try fixture.restore(point, newerStore: newer) == ["a": "1"])
             try FileManager.default.moveItem(atPath: fixture.store.address, toPath: newer)
             #expect(try fixture.restore(point, newerStore: newer) == ["a": "1"])
+        }
+    }
+
+    @Test func `a snapshot does not build on a layer of the wrong size`() throws {
+        try run { fixture, ring in
+            ring.create("a", as: 1, "1")
+            try Self.settle(fixture, ring)
+            _ = try fixture.take()
+            let name = try #require(try fixture.store.list("\(Self.volume)/g0/layer-").last)
+            let content = try #require(try fixture.store.get(name))
+            try fixture.store.put(name, content.dropLast())
+            #expect(try fixture.restore(fixture.take(checkingIdleGroups: true)) == ["a": "1"])
         }
     }
 
