@@ -58,7 +58,7 @@ test-long: setup build
 	Tests/Integration/run --long
 	Tests/Integration/run mariadb --long
 	Tests/ControlPlane/run-api .
-	BOREALIS_DIFFERENTIAL_SEEDS=1000 Tests/ProxyConformance/run-conformance test_differential.py
+	BOREALIS_DIFFERENTIAL_SEEDS=1000 Tests/ProxyConformance/run-conformance .
 
 ## The engines' own test suites, downloaded from Debian, on a volume and through the proxy.
 test-upstream: setup build

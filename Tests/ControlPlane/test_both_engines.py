@@ -78,6 +78,7 @@ def test_the_restart_for_the_first_reader_is_reported(api, trio):
     assert [trio.restarts(f"{trio.name}-{n}") for n in (2, 3)] == [0, 0]
 
 
+@pytest.mark.long("aurora-mysql")
 def test_parameters_reach_every_instance(api, trio):
     rds, group = trio.rds, api.name("pg")
     (dynamic, value), (static, later) = trio.facts["dynamic"], trio.facts["static"]
@@ -125,6 +126,7 @@ def test_parameters_reach_every_instance(api, trio):
     rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=group)
 
 
+@pytest.mark.long("aurora-mysql")
 def test_the_larger_class_is_promoted(api, trio):
     """Three instances share a tier. The second in alphabetical order has the smallest class."""
     old = writer(api, trio.name)
@@ -195,7 +197,7 @@ def test_the_maintenance_window_applies_a_class_change(api, trio):
             "Finished applying modification to DB instance class."} <= set(messages)
 
 
-@pytest.mark.long("aurora-mysql")
+@pytest.mark.long
 def test_instances_created_on_the_command_line(api, trio):
     name, command = f"{trio.name}-cli", api.region.command
     assert "there is no class" in command("instance", "add", name, "--class", "db.huge", check=False).stderr

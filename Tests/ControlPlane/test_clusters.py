@@ -150,7 +150,7 @@ def test_parameters(api, postgres):
     assert "DB instance restarted." in api.messages(f"{postgres}-1", "db-instance")
 
 
-@pytest.mark.long("aurora-postgresql")
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_the_master_user_may_be_called_root(api, engine):
     cluster = api.create(engine, DatabaseName="shop", MasterUsername="root")
@@ -258,7 +258,7 @@ def test_a_lost_master_password_can_be_reset(api, postgres):
     assert ask(api, postgres, "SELECT 1") == 1
 
 
-@pytest.mark.long("aurora-mysql")
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_the_password_of_a_cluster_without_instances(api, engine):
     """The next writer uses the new password, whether the volume is empty or was initialized with the old one."""
@@ -485,6 +485,7 @@ def test_an_instance_created_while_the_last_one_is_being_deleted_becomes_the_wri
     api.delete(name)
 
 
+@pytest.mark.long
 def test_a_silent_instance_is_not_taken_for_stopped():
     with running("--no-demo", layout="zones") as api:
         name = api.create()
@@ -500,6 +501,7 @@ def test_a_silent_instance_is_not_taken_for_stopped():
         assert not is_alive(engine)
 
 
+@pytest.mark.long
 def test_an_instance_is_available_only_once_the_endpoint_listens():
     with running("--no-demo") as api:
         process = api.region.process("endpoint")

@@ -124,6 +124,7 @@ def test_the_data_plane_serves_and_fails_over(api, pair):
     until("the endpoint leads to a reader", lambda: ask(hosts[1], "SELECT pg_is_in_recovery()") is True, 30)
 
 
+@pytest.mark.long
 def test_an_earlier_request_still_completes(api, pair):
     """A reader requested just before the control plane goes down exists once the control plane is back."""
     api.rds.create_db_instance(

@@ -71,6 +71,7 @@ def test_a_crash_while_creating(kept, step):
     assert name not in [cluster["id"] for cluster in kept.region.status()["clusters"]]
 
 
+@pytest.mark.long("etcd")
 def test_a_crash_while_the_password_changes(kept, shop):
     for step, password in [("password-set", "Crash-proof#1"), ("password-noted", PASSWORD)]:
         kept.crash_at(step)
@@ -102,6 +103,7 @@ def test_a_crash_while_a_managed_password_changes(kept, shop):
     assert ask(kept, shop, "SELECT 1") == 1
 
 
+@pytest.mark.long("etcd")
 def test_a_crash_while_an_endpoint_changes(kept, shop):
     name = kept.name("ep")
 
@@ -121,6 +123,7 @@ def test_a_crash_while_an_endpoint_changes(kept, shop):
     until("it is gone", lambda: status() == [], 60)
 
 
+@pytest.mark.long("etcd")
 def test_a_crash_while_a_snapshot_is_made_and_deleted(kept, shop):
     name = kept.name("sn")
     kept.crash_at("snapshot-wanted")
@@ -177,6 +180,7 @@ def test_a_crash_while_stopping(kept, shop):
     assert [messages.count(f"DB cluster {done}.") for done in ("stopped", "started")] == [1, 1]
 
 
+@pytest.mark.long("etcd")
 def test_a_crash_while_a_parameter_changes(kept, shop):
     rds, group = kept.rds, kept.name("pg")
     rds.create_db_cluster_parameter_group(
@@ -197,6 +201,7 @@ def test_a_crash_while_a_parameter_changes(kept, shop):
     until("the status is in-sync", lambda: states() == {"in-sync"}, 30)
 
 
+@pytest.mark.long("etcd")
 def test_a_crash_while_a_proxy_changes(kept, shop):
     rds, name = kept.rds, kept.name("px")
     kept.crash_at("proxy-known")

@@ -230,6 +230,7 @@ def test_a_partitioned_leader_exits_with_its_lease(cut):
         until("the leader exits", lambda: api.region.process("control") != old, 40)
 
 
+@pytest.mark.long
 def test_a_large_change_whose_answer_is_lost(cut, etcd):
     """In the middle of a batch: nothing else is written before the next leader has carried out the rest."""
     with running("--no-demo", "--state", f"etcd://127.0.0.1:{cut.server.server_port}/three") as api:

@@ -258,6 +258,7 @@ def test_a_key_is_disabled_during_a_backtrack(own):
     own.delete(name)
 
 
+@pytest.mark.long
 def test_a_key_is_deleted_only_when_no_data_needs_it(own):
     """A snapshot is restored under another key, and blocks the overdue deletion of its own key."""
     kms, rds, region = own.client("kms"), own.rds, own.region

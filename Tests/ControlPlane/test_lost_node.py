@@ -13,6 +13,7 @@ from test_removal import nodes_with, volume_of
 ENGINE = "aurora-postgresql"
 
 
+@pytest.mark.long
 def test_clusters_are_created_on_the_remaining_nodes():
     with running("--no-demo") as api:
         region, empty = api.region, api.name()

@@ -125,6 +125,7 @@ def test_a_proxy_admits_the_user_in_the_secret(api, managed):
     until("the proxy is gone", lambda: gone(api, proxy), 30)
 
 
+@pytest.mark.long
 def test_a_restored_cluster_gets_a_secret_when_it_is_asked_for(api, managed):
     """As on AWS, a restore has no parameter for this. Terraform requests it afterwards, before there is an instance."""
     rds, name = api.rds, api.name()

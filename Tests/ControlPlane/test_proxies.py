@@ -131,6 +131,7 @@ def test_proxy_lifecycle(api):
     api.delete(cluster)
 
 
+@pytest.mark.long
 def test_clients_stay_while_the_only_instance_is_silent():
     with running("--no-demo") as api:
         cluster, name = api.create(), create(api)["DBProxyName"]

@@ -126,7 +126,7 @@ class Beat(threading.Thread):
         until(f"{count} more writes succeed", lambda: len(self.answered) >= goal, 90)
 
 
-@pytest.mark.long("mariadb")
+@pytest.mark.long
 @pytest.mark.parametrize("engine", [Postgres, Maria], ids=["postgres", "mariadb"])
 def test_the_pause_of_a_failover(api, engine, record_property):
     rds = api.rds

@@ -54,6 +54,7 @@ def wait_settled(api, cluster):
     until(f"{cluster} and its instances are available", lambda: settled(api, cluster), 120, context=api.region.describe)
 
 
+@pytest.mark.long
 def test_the_lag_of_readers_is_a_metric(api, trio):
     def samples():
         with urllib.request.urlopen(api.environment["AWS_ENDPOINT_URL"] + "/metrics", timeout=10) as answer:

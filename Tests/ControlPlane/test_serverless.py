@@ -62,6 +62,7 @@ def test_a_cluster_resumes_when_a_client_connects(lazy):
     assert money(json.loads(region.command("clone", "spare", "--cluster", "demo", "--json").stdout)["url"]) == 100
 
 
+@pytest.mark.long
 def test_a_serverless_instance_is_paused(lazy):
     region, rds, name = lazy.region, lazy.rds, lazy.name()
     rds.create_db_cluster(

@@ -79,6 +79,7 @@ def connect_as_other_superuser(region):
     return psycopg.connect(region.url, user="other", password="other", dbname="other", autocommit=True)
 
 
+@pytest.mark.long
 def test_a_default_role_does_not_stop_the_heartbeat(own):
     with own.connect() as connection:
         connection.execute("CREATE ROLE limited")
@@ -94,6 +95,7 @@ def test_a_default_role_does_not_stop_the_heartbeat(own):
         until("heartbeats arrive", is_beating, 60)
 
 
+@pytest.mark.long
 def test_the_database_postgres_comes_back(own):
     with connect_as_other_superuser(own) as connection:
         connection.execute("DROP DATABASE postgres WITH (FORCE)")

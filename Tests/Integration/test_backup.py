@@ -387,6 +387,7 @@ def test_a_snapshot_passes_over_damaged_copies(make_region):
     assert query(restore(region, "again", "--snapshot", "sound"), "SELECT count(*) FROM kept") == (1000,)
 
 
+@pytest.mark.long
 def test_lost_objects_are_reported_and_uploaded_again(make_region):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()
@@ -440,6 +441,7 @@ def test_a_note_that_was_changed_in_the_store_is_not_restored(make_region):
     assert [cluster["id"] for cluster in region.status()["clusters"]] == ["demo"]
 
 
+@pytest.mark.long
 def test_verify_finds_damage_inside_a_layer(make_region, tmp_path):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

@@ -146,6 +146,7 @@ def test_a_slow_upload_is_not_given_up(backed_up_through):
     region.down()
 
 
+@pytest.mark.long
 def test_without_the_object_store(make_region):
     """A region starts without credentials for its bucket, and keeps serving while the object store is unreachable."""
     region = make_region(arguments=["--no-api"])

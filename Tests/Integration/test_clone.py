@@ -101,6 +101,7 @@ def test_a_clone_of_a_cluster_that_has_lost_its_last_instance(region):
     remove(region, "heir")
 
 
+@pytest.mark.long
 def test_a_clone_gives_an_absent_node_time_to_return(region):
     """If the requester stops waiting, nothing is left of the clone."""
     region.fault("kill-node", "c1")
@@ -114,6 +115,7 @@ def test_a_clone_gives_an_absent_node_time_to_return(region):
     assert "impatient" not in [cluster["id"] for cluster in region.status()["clusters"]]
 
 
+@pytest.mark.long("compact-clone-begun")
 @pytest.mark.parametrize("step", ["clone-begun", "clone-made"])
 def test_a_supervisor_crash_during_a_clone_leaves_nothing_behind(region, step):
     region.crash_file.write_text(step)

@@ -127,6 +127,7 @@ def test_engines_that_are_allowed_no_huge_pages(make_region, group_without_huge_
         region.destroy(keep=True)
 
 
+@pytest.mark.long
 def test_an_account_without_a_name(make_region, public_program):
     region = make_region(program=public_program, launcher=[
         "setpriv", f"--reuid={NAMELESS}", f"--regid={NAMELESS}", "--clear-groups",

@@ -58,6 +58,7 @@ def await_sweep(region):
     until("the cache is within its cap", lambda: region.cached_bytes() < CAP + (1 << 20), context=region.cached_bytes)
 
 
+@pytest.mark.long
 def test_a_scan_does_not_displace_a_table_in_use(region):
     lookups = f"SELECT count((SELECT 1 FROM hot WHERE {SOUND} AND id = n * 7919 % 6000)) FROM generate_series(1, 3000) n"
     with region.connect() as connection:

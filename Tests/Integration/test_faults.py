@@ -297,7 +297,7 @@ def test_corrupt_and_repair(region, bank):
         assert connection.execute("SELECT count(*), count(DISTINCT repeat) FROM ballast").fetchone() == (30000, 30000)
 
 
-@pytest.mark.long("zones")
+@pytest.mark.long
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_many_groups_share_the_memory_for_the_log(make_region, layout):
     """No group has a layer's worth of log, all together have more than the limit: commits must not wait for ever."""
@@ -312,6 +312,7 @@ def test_many_groups_share_the_memory_for_the_log(make_region, layout):
     region.wait_caught_up()
 
 
+@pytest.mark.long
 def test_a_second_request_to_stop_does_not_abort_the_shutdown(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()

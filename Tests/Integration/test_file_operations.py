@@ -57,6 +57,7 @@ class Fuzzer:
         shell(url, f"{launcher} /usr/bin/python3 {self.program} {command} {seed} $PWD/fuzzed {plain or self.plain}")
 
 
+@pytest.mark.long
 def test_random_file_operations(region, rng, is_long):
     region.up()
     fuzzer = Fuzzer(region, rng)

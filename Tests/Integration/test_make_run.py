@@ -49,6 +49,7 @@ class Account:
         return self.do(BOREALIS, "down")
 
 
+@pytest.mark.long("caller")
 @pytest.mark.parametrize("who", ["caller", "ordinary"])
 def test_make_run(make_region, who):
     if who == "ordinary":

@@ -10,6 +10,8 @@ import pytest
 from harness.cluster import wait_all, wait_writer_other_than
 from harness.region import amcheck, until
 
+pytestmark = pytest.mark.long
+
 ROWS = "SELECT i AS id, 0 AS n, repeat(md5(i::text), 30) AS body FROM generate_series(1, 12000) i"
 CHANGES = [
     "UPDATE {table} SET n = n + 1 WHERE id % 97 = {number} % 97",
@@ -59,7 +61,7 @@ class Pair:
         return self.region.cached_bytes(f"*/{path}", self.instance["id"]) < size / 4
 
 
-@pytest.fixture(scope="module", params=["zones", pytest.param("compact", marks=pytest.mark.long)])
+@pytest.fixture(scope="module", params=["zones", "compact"])
 def pair(request, make_region):
     region = make_region(layout=request.param, arguments=["--no-api", "--backup-days", "0", "--group-bytes", "32M"])
     region.up("--cache-bytes", "16M", "--set", "shared_buffers=2MB", "--set", "autovacuum=off")
@@ -75,7 +77,6 @@ def test_replayed_pages_are_evicted_once_the_volume_has_them(pair):
     pair.agree()
 
 
-@pytest.mark.long
 def test_a_sequence_is_not_evicted(pair):
     """The writer's page has the same LSN as the reader's, and a lower value than it may hand out without logging."""
     pair.write(f"CREATE SEQUENCE ids; SELECT nextval('ids'); CREATE TABLE later AS {ROWS}")
@@ -85,7 +86,6 @@ def test_a_sequence_is_not_evicted(pair):
     assert pair.reader.execute("SELECT last_value FROM ids").fetchone() == (33,)
 
 
-@pytest.mark.long
 def test_eviction_keeps_the_all_visible_flag(pair):
     """Replay sets it without a new page LSN. A base backup that lacks it would break index-only scans."""
     pair.write(f"CREATE EXTENSION pg_visibility; CREATE TABLE vacuumed AS {ROWS}")
@@ -98,7 +98,6 @@ def test_eviction_keeps_the_all_visible_flag(pair):
         assert pair.reader.execute(lacking).fetchone() == (0,)
 
 
-@pytest.mark.long
 def test_eviction_goes_on_after_a_failover(pair):
     """The reader keeps its mount, and follows a writer that has been through crash recovery."""
     pair.region.command("instance", "add", "--tier", "0")
@@ -113,7 +112,6 @@ def test_eviction_goes_on_after_a_failover(pair):
     pair.agree()
 
 
-@pytest.mark.long
 def test_replay_goes_on_over_evicted_pages(pair, rng, is_long):
     end = time.monotonic() + (150 if is_long else 8)
     for number in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(1)):

@@ -250,6 +250,7 @@ def cold_region(make_region, layout):
     return region
 
 
+@pytest.mark.long
 def test_cold_reads_do_not_wait_for_journal_flushes(make_region):
     region = cold_region(make_region, "zones")
     with region.connect() as writer, region.connect() as reader, ThreadPoolExecutor() as pool:

@@ -249,6 +249,7 @@ def report(kind, cluster, steps, found):
     return "\n".join(lines + [f"proxied: {found[1]}", f"direct:  {found[2]}"])
 
 
+@pytest.mark.long("postgres", "mariadb")
 @pytest.mark.parametrize(
     "kind, fixture", [(Postgres, "cluster"), (Maria, "maria"), (Postgres, "pair"), (Maria, "maria_readers")],
     ids=["postgres", "mariadb", "postgres-split", "mariadb-split"])

@@ -267,6 +267,7 @@ def test_last_insert_id(maria):
     assert maria.no_pins()
 
 
+@pytest.mark.long
 def test_a_wide_pool_stays_below_the_servers_limit_on_prepared_statements(maria_wide):
     """Forty backends with 420 statements each would exceed the default of 16,382."""
     with contextlib.ExitStack() as stack:

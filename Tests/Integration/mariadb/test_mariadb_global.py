@@ -121,6 +121,7 @@ def test_a_switchover_loses_nothing(regions, committer, target, other):
         assert "," not in connection.value("SELECT @@gtid_binlog_pos"), "the FLUSH is not asked for: it may be gone"
 
 
+@pytest.mark.long
 def test_a_transaction_prepared_on_a_secondary_needs_a_restart_but_no_copy(regions):
     home, away, before = regions.by_name[HOME], regions.by_name[AWAY], volumes(regions)
     with regions.connect(AWAY) as connection:
