@@ -3,13 +3,14 @@
 
 import json
 import os
+import signal
 import subprocess
 import tarfile
 
 import pytest
 
 from harness.commits import TABLE, Committer
-from harness.region import BOREALIS, PG_BIN, run_in_engine
+from harness.region import BOREALIS, PG_BIN, run_in_engine, until
 
 
 @pytest.fixture(scope="module")
@@ -71,6 +72,24 @@ def test_an_administrator_cannot_plant_files_for_root_to_unpack(region):
     with tarfile.open(archive) as members:
         assert {member.name.split("/")[0] for member in members} == {"pgdata"}
         assert members.getmember("pgdata/planted").mode == 0o755
+
+
+@pytest.mark.long
+def test_a_second_export_to_the_same_file_is_refused(region):
+    archive = region.directory.parent / "twice.tar"
+    part = archive.with_suffix(".tar.part")
+    first = subprocess.Popen([BOREALIS, "volume", "export", archive, "--data", region.directory])
+    try:
+        until("the export has begun", lambda: part.exists() and part.stat().st_size, 60, pause=0.001)
+        first.send_signal(signal.SIGSTOP)
+        second = region.command("volume", "export", archive, check=False)
+        assert second.returncode != 0 and "another export" in second.stderr
+    finally:
+        first.kill()
+        first.wait()
+    # What a killed export has left is no obstacle.
+    report = json.loads(region.command("volume", "export", archive, "--json").stdout)
+    assert archive.stat().st_size == report["bytes"] and not part.exists()
 
 
 @pytest.mark.parametrize("name, more, said", [
