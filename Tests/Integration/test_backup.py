@@ -308,6 +308,26 @@ def test_older_metadata(make_region, tmp_path):
     assert "kept" in backed_up()
 
 
+@pytest.mark.long
+def test_a_region_that_was_recovered_with_an_old_key_ring_gets_the_newest(make_region, tmp_path):
+    lost, region = [make_region(arguments=["--no-api", "--backups", tmp_path / "store"]) for _ in range(2)]
+    newest = lost.directory / "keys/keyring.json"
+    lost.up()
+    old = shutil.copy(newest, tmp_path)
+    lost.command("volume", "rotate-key")
+    lost.command("backup", "create", "last")
+    lost.down()
+    region.up("--keyring", old)
+    assert "version 2" in region.command("backup", "restore", "back", "--snapshot", "last", check=False).stderr
+    region.down()
+    refusal = region.command("up", "--detach", "--keyring", newest, check=False).stderr
+    remedy = re.search(r"copy (\S+) over (\S+),", refusal)
+    assert remedy, refusal
+    shutil.copy(*remedy.groups())
+    region.up("--keyring", newest)
+    assert query(restore(region, "back", "--snapshot", "last"), "SELECT 1") == (1,)
+
+
 def connect(url):
     parts = urllib.parse.urlsplit(url)
     return pymysql.connect(

@@ -122,7 +122,13 @@ struct RegionSetup {
         if isNew, PrivateFile.isAbsent(directory.keyring) {
             return try PrivateFile.write(Data(contentsOf: URL(fileURLWithPath: keyring)), to: directory.keyring)
         }
-        guard try LocalKeyring(path: directory.keyring, create: false).hasAll(of: old) else {
+        let own = try LocalKeyring(path: directory.keyring, create: false)
+        guard own.hasAll(of: old) else {
+            if old.hasAll(of: own) {
+                throw RegionError(
+                    "this region has an older copy of that key ring",
+                    remedy: "copy \(keyring) over \(directory.keyring), and try again")
+            }
             throw RegionError(
                 "this region already has a different key ring", remedy: "omit --keyring, or create another region")
         }
