@@ -508,3 +508,22 @@ def test_a_host_reports_that_its_path_is_too_long_for_an_instance(make_region):
     assert region.perform("ensureInstance", cluster="demo", instance="far", zone="b")
     region.wait("the reason is given", lambda status: any(
         "too long for Unix sockets" in (process.get("reason") or "") for process in status["processes"]))
+
+
+@pytest.mark.long
+def test_a_wiped_host_elects_no_machine_that_lacks_a_cluster(make_region):
+    machines = Machines(make_region, "--take-over-after", "8s")
+    region, wiped, stale = machines.by_zone.values()
+    wait_all(region, 1)
+    machines.kill("c")
+    region.command("clone", "twin")
+    machines.kill("a")
+    machines.kill("b")
+    shutil.rmtree(wiped.directory)
+    wiped.command("host", region.directory / "hosts/b.json", "--detach")
+    machines.start("c")
+    until("the election is over", lambda: any(
+        stale.has_logged(text) for text in ["it has no region metadata", "has taken over the region"]))
+    assert not stale.has_logged("has taken over the region")
+    region.command("up", "--detach", "--timeout", 5, check=False)
+    region.wait("both clusters are known", lambda status: [c["id"] for c in status["clusters"]] == ["demo", "twin"])

@@ -133,6 +133,15 @@ import Testing
         try c.grant(Self.claim(Term(number: 2, holder: "b"), isManual: true), knowing: Self.known)
     }
 
+    @Test func `a wiped host votes only on an operator's order`() throws {
+        var b = Succession(zone: "b", address: "b", term: nil)
+        _ = b.pass(milliseconds: 20_000)
+        let term = Term(number: 2, holder: "c")
+        #expect(throws: Succession.Refusal.knowsNothing) { try b.grant(Self.claim(term), knowing: Knowledge.none) }
+        try b.grant(Self.claim(term, isManual: true), knowing: Knowledge.none)
+        #expect(b.term == term)
+    }
+
     @Test func `a host that slept through a restart of the region does not take it for shut down`() throws {
         var c = try Self.host("c")
         _ = c.pass(milliseconds: 20_000)

@@ -41,6 +41,7 @@ package struct Succession: Sendable {
     package enum Refusal: Error, Equatable {
         case supervisorIsHeard
         case knowsMore
+        case knowsNothing
         case regionIsShutDown
     }
 
@@ -93,6 +94,8 @@ package struct Succession: Sendable {
         // This machine may have been off when the region was started again.
         let isShutDown = heartbeat.isLast && claim.start ?? .none <= heartbeat.start ?? .none
         guard claim.isManual || !isShutDown else { throw Refusal.regionIsShutDown }
+        // A wiped machine has forgotten the changes that only it and the supervisor had.
+        guard claim.isManual || own != Knowledge.none else { throw Refusal.knowsNothing }
         guard own <= claim.knowledge else { throw Refusal.knowsMore }
         try follow(claim.term)
         waited = -Self.graceMilliseconds
@@ -136,6 +139,7 @@ extension Succession.Refusal: CustomStringConvertible {
         switch self {
         case .supervisorIsHeard: "it heard from the region's supervisor within the last few seconds"
         case .knowsMore: "it has newer region metadata"
+        case .knowsNothing: "it has no region metadata yet"
         case .regionIsShutDown: "the region was shut down"
         }
     }
