@@ -527,3 +527,13 @@ def test_a_wiped_host_elects_no_machine_that_lacks_a_cluster(make_region):
     assert not stale.has_logged("has taken over the region")
     region.command("up", "--detach", "--timeout", 5, check=False)
     region.wait("both clusters are known", lambda status: [c["id"] for c in status["clusters"]] == ["demo", "twin"])
+
+
+@pytest.mark.long
+def test_a_supervisor_refuses_the_invitation_of_another_machine(make_region):
+    region = Machines(make_region).region
+    region.down()
+    result = region.command("host", region.directory / "hosts/b.json", "--detach", check=False)
+    region.up()
+    assert region.status().get("host") is None
+    assert "is for the machine of zone b" in result.stderr

@@ -103,6 +103,14 @@ package final class HostAgent: Sendable {
                 throw RegionError(
                     "\(directory.path) already contains a region", remedy: "choose another directory with --data")
             }
+            // A successor invites this machine's own zone. Damaged metadata must not keep it from joining.
+            let zone = try Invitation.load(path).zone
+            let hosts = (try? MetadataStore(path: directory.metadata).hosts()) ?? []
+            guard !hosts.contains(where: { $0.zone == zone }) else {
+                throw RegionError(
+                    "\(path) is for the machine of zone \(zone), but \(directory.path) is a supervisor's directory",
+                    remedy: "run `borealis host` on that machine, and `borealis up` here")
+            }
         }
         try Retirement.setAside(directory)
     }
