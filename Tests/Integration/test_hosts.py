@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A region on three machines: a host's processes fail and recover with it, and acknowledged commits survive."""
 
+import concurrent.futures
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
@@ -537,3 +539,21 @@ def test_a_supervisor_refuses_the_invitation_of_another_machine(make_region):
     region.up()
     assert region.status().get("host") is None
     assert "is for the machine of zone b" in result.stderr
+
+
+def test_down_accepts_a_host_that_exits_before_it_replies(make_region):
+    """The test plays the host, because a real one does this only now and then."""
+    region = make_region()
+    (region.directory / "run").mkdir(parents=True)
+    with (open(region.directory / "lock", "w") as lock, socket.socket(socket.AF_UNIX) as listener,
+          concurrent.futures.ThreadPoolExecutor() as pool):
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        listener.bind(str(region.directory / "run/region.sock"))
+        listener.listen()
+        listener.settimeout(30)
+        down = pool.submit(region.down)
+        while not lock.closed:
+            with listener.accept()[0] as client, client.makefile() as requests:
+                if json.loads(requests.readline())["command"] == "stop":
+                    lock.close()
+        assert down.result().stdout == "stopped\n"

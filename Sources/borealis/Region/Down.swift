@@ -25,6 +25,8 @@ struct Down: ParsableCommand {
                 Terminal.note("the snapshot \(name) is incomplete: if it came from `backup create`, create it again")
             }
         } catch is RegionError {
+            // A host with little to stop can exit before it has sent its reply.
+            guard FileLock.holder(directory.lock) != nil else { return print("stopped") }
             throw RegionError(
                 "process \(pid) is running the region but does not respond", remedy: "stop it with `kill \(pid)`")
         }
