@@ -557,3 +557,17 @@ def test_down_accepts_a_host_that_exits_before_it_replies(make_region):
                 if json.loads(requests.readline())["command"] == "stop":
                     lock.close()
         assert down.result().stdout == "stopped\n"
+
+
+@pytest.mark.long
+def test_a_successor_stays_the_supervisor_when_given_its_invitation_again(make_region):
+    machines = Machines(make_region, "--readers", 2)
+    region, successor, _ = machines.by_zone.values()
+    wait_all(region, 3)
+    until("all hosts have the newest copy", lambda: len({revision(each) for each in machines.by_zone.values()}) == 1)
+    region.down()
+    successor.down()
+    successor.command("up", "--detach", "--take-over")
+    successor.down()
+    successor.command("host", region.directory / "hosts/b.json", "--detach")
+    assert until("the machine answers", successor.status).get("host") is None

@@ -39,7 +39,9 @@ struct HostCommand: ParsableCommand {
         try ThreadLimit.check()
         guard !detach else { return try startDetached() }
         let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
-        if invitation == nil, let role = try MachineRole(region.directory), case .supervisor = role {
+        let file = invitation.map(DataDirectory.resolve)
+        let keepsRole = file.map { MachineRole.isRedundant(invitation: $0, in: region.directory) } ?? true
+        if keepsRole, let role = try MachineRole(region.directory), case .supervisor = role {
             try start.become(role)
         }
         Terminal.bootstrapLogging()
@@ -48,7 +50,7 @@ struct HostCommand: ParsableCommand {
         var options = UpOptions(directory: region.directory.path)
         programs.apply(to: &options)
         let goesOn = try HostAgent.run(
-            options, invitation: invitation.map(DataDirectory.resolve), executable: Executable.path(),
+            options, invitation: file, executable: Executable.path(),
             environment: ProcessInfo.processInfo.environment, logger: logger)
         guard goesOn, let role = try MachineRole(region.directory) else { return }
         start.keepShim()
