@@ -12,6 +12,13 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
 
     package var description: String { "\(problem) (\(remedy))" }
 
+    /// The error for asking a host what only the supervisor can do.
+    package static func isHost(of zone: String) -> RegionError {
+        RegionError(
+            "this machine is the host of zone \(zone)",
+            remedy: "ask the region's supervisor: `borealis status` says where it is")
+    }
+
     /// The error for starting on a data directory that a supervisor holds. `pid` is nil if the lock file names none.
     static func isRunning(_ pid: Int32?) -> RegionError {
         RegionError(

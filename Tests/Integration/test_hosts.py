@@ -153,6 +153,10 @@ def test_a_lost_writer_has_a_successor_on_another_machine(machines, committer):
     assert cluster["writer"]["id"] != writer
 
 
+def test_a_command_on_a_host_points_to_the_supervisor(machines):
+    assert "ask the region's supervisor" in machines.by_zone["b"].command("failover", check=False).stderr
+
+
 @pytest.mark.long
 def test_faults_and_replacements_reach_a_host(machines, committer):
     region = machines.region

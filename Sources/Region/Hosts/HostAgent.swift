@@ -236,10 +236,7 @@ package final class HostAgent: Sendable {
         case .endpoints:
             endpointReport.withLock { $0 = request.endpoints }
             reply.topology = topology
-        default:
-            throw RegionError(
-                "this machine is the host of zone \(invitation.zone)",
-                remedy: "ask the region's supervisor: `borealis status` says where it is")
+        default: throw RegionError.isHost(of: invitation.zone)
         }
         return reply
     }

@@ -21,7 +21,7 @@ struct ClusterTarget: ParsableArguments {
 
     /// Returns the current status of the selected cluster.
     func find() throws -> StatusReport.Cluster {
-        try ClusterChoice.find(cluster, among: region.status().clusters, \.id)
+        try ClusterChoice.find(cluster, among: region.clusters(), \.id)
     }
 
     /// Prints progress until a result is available. Any progress resets the timeout, since there may be much to copy.
@@ -53,7 +53,7 @@ struct ClusterTarget: ParsableArguments {
     /// Like `follow`, until a cluster that has got a new volume accepts connections.
     func followUntilReady(_ cluster: String) throws -> StatusReport.Cluster? {
         try follow(cluster) { () throws -> (StatusReport.Cluster?, String) in
-            guard let now = try region.status().clusters.first(where: { $0.id == cluster }) else {
+            guard let now = try region.clusters().first(where: { $0.id == cluster }) else {
                 throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
             }
             return (now.isReady ? now : nil, "\(cluster): \(now.progress)")
@@ -68,7 +68,7 @@ struct ClusterTarget: ParsableArguments {
         let end = ContinuousClock.now + .seconds(timeout)
         let pacer = StatusPacer()
         while ContinuousClock.now < end {
-            let found = try region.status().clusters.first { $0.id == cluster }
+            let found = try region.clusters().first { $0.id == cluster }
             if let found, let result = try look(found) { return result }
             pacer.pause()
         }

@@ -116,7 +116,7 @@ extension Instance {
 
         func run() throws {
             func hasIt(_ cluster: StatusReport.Cluster) -> Bool { cluster.instances?.contains(id) == true }
-            guard let cluster = try target.region.status().clusters.first(where: hasIt) else {
+            guard let cluster = try target.region.clusters().first(where: hasIt) else {
                 throw RegionError("there is no instance \(id)", remedy: "see `borealis status`")
             }
             if let named = target.cluster, named != cluster.id {
@@ -132,7 +132,7 @@ extension Instance {
             let pacer = StatusPacer()
             repeat {
                 _ = try target.send(ClusterCommand(.removeInstance, instance: id))
-                if try !target.region.status().clusters.contains(where: hasIt) {
+                if try !target.region.clusters().contains(where: hasIt) {
                     return target.json ? try ["removed": id].printJSON() : print("\(id) was removed")
                 }
                 pacer.pause()

@@ -31,7 +31,7 @@ struct NewCluster: ParsableArguments {
     }
 
     func checkIsNew(_ target: ClusterTarget) throws {
-        let clusters = try target.region.status().clusters
+        let clusters = try target.region.clusters()
         if let known = clusters.first(where: { $0.id == name }) {
             // An interrupted command may have created it without its instance.
             let finish = known.instances == [] ? ", or start it with `borealis instance add --cluster \(name)`" : ""
@@ -49,7 +49,7 @@ struct NewCluster: ParsableArguments {
     func start(_ target: ClusterTarget, action: String) throws {
         _ = try target.send(ClusterCommand(.ensureInstance, cluster: name, instance: firstInstance))
         let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String) in
-            let cluster = try target.region.status().clusters.first { $0.id == name }
+            let cluster = try target.region.clusters().first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }
             let isServing = cluster.isReady && cluster.url != nil
             return (isServing ? cluster : nil, "\(name): \(cluster.progress)")

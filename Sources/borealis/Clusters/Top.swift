@@ -62,7 +62,7 @@ struct Top: ParsableCommand {
     }
 
     private func chosen() throws -> String {
-        let clusters = try region.status().clusters
+        let clusters = try region.clusters()
         guard let instance else {
             let found = try ClusterChoice.find(cluster, among: clusters, \.id)
             guard let writer = found.writer, writer.pid != nil else {

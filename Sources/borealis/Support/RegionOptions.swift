@@ -38,4 +38,12 @@ struct RegionOptions: ParsableArguments {
 
     /// Fetches the region's current status.
     func status() throws -> StatusReport { try client.send(AdminRequest(.status)).required(\.region, "status") }
+
+    /// Fetches the status of the region's clusters.
+    /// - Throws: on a host, whose status lists none
+    func clusters() throws -> [StatusReport.Cluster] {
+        let report = try status()
+        if let host = report.host { throw RegionError.isHost(of: host.zone) }
+        return report.clusters
+    }
 }
