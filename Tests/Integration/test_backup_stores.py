@@ -195,3 +195,15 @@ def test_deleting_a_failed_snapshot_spares_another_regions(make_region, tmp_path
     assert second.perform("ensureSnapshot", snapshot="nightly", cluster="demo")
     assert second.perform("removeSnapshot", snapshot="nightly")
     assert (tmp_path / "shared/snapshots/nightly.json").exists()
+
+
+@pytest.mark.long
+def test_a_region_cannot_delete_an_unrelated_regions_snapshot(make_region, tmp_path):
+    first, second = regions = [make_region(arguments=["--no-api"]) for _ in range(2)]
+    for region in regions:
+        region.up("--backups", tmp_path / "shared")
+    second.command("backup", "create", "other")
+    first.command("backup", "create", "nightly")
+    assert "another region may have created it" in second.command("backup", "delete", "nightly", check=False).stderr
+    assert (tmp_path / "shared/snapshots/nightly.json").exists()
+    first.command("backup", "delete", "nightly")

@@ -128,11 +128,23 @@ extension Backups {
         try listing.withLock { _ in
             // A request fails if another region has taken its name. That region's snapshot is not meant.
             let own = state.withLock { $0.requests[name] }.map { "\($0.cluster.volume)" }
+            if own == nil, let snapshot = try? catalog.snapshot(name), try isForeign(snapshot) {
+                throw RegionError(
+                    "this region's key ring cannot open \(name), so another region may have created it",
+                    remedy: "delete it there, or remove snapshots/\(name).json from \(store.address)")
+            }
             if try own == nil || catalog.snapshot(name)?.volume == own { try catalog.removeSnapshot(name) }
             state.withLock { state in
                 state.snapshots?[name] = nil
                 state.requests[name] = nil
             }
         }
+    }
+
+    /// Whether a snapshot is of an unknown volume, and sealed under a key that this region lacks.
+    private func isForeign(_ snapshot: Snapshot) throws -> Bool {
+        guard let volume = VolumeID(text: snapshot.volume) else { return false }
+        let isKnown = try setup.metadata.volumes().contains { $0.id == volume }
+        return !isKnown && (try? snapshot.cluster.plainDataKey(of: volume, setup.keyring)) == nil
     }
 }
