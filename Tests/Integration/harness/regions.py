@@ -116,7 +116,7 @@ class Regions:
                 return len({tuple(self.numbers(name)) for name in self.rds}) == 1
             except self.committer.FAILURES:
                 return False
-        until("all regions have the same data", is_same, 60, context=self.context)
+        until("all regions have the same data", is_same, context=self.context)
 
     def commit(self):
         """A client that follows the primary cluster and has already made commits."""
