@@ -545,8 +545,9 @@ def test_a_supervisor_refuses_the_invitation_of_another_machine(make_region):
     assert "is for the machine of zone b" in result.stderr
 
 
-def test_down_accepts_a_host_that_exits_before_it_replies(make_region):
-    """The test plays the host, because a real one does this only now and then."""
+@pytest.mark.parametrize("ignored", [0, 3])
+def test_down_accepts_a_host_that_exits_before_it_replies(make_region, ignored):
+    """The test plays the host, because a real one does this only now and then. One that is starting takes no requests."""
     region = make_region()
     (region.directory / "run").mkdir(parents=True)
     with (open(region.directory / "lock", "w") as lock, socket.socket(socket.AF_UNIX) as listener,
@@ -558,7 +559,7 @@ def test_down_accepts_a_host_that_exits_before_it_replies(make_region):
         down = pool.submit(region.down)
         while not lock.closed:
             with listener.accept()[0] as client, client.makefile() as requests:
-                if json.loads(requests.readline())["command"] == "stop":
+                if json.loads(requests.readline())["command"] == "stop" and (ignored := ignored - 1) < 0:
                     lock.close()
         assert down.result().stdout == "stopped\n"
 

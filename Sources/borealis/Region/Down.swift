@@ -9,6 +9,8 @@ struct Down: ParsableCommand {
         commandName: "down", abstract: "Shut the region down cleanly. All data is kept.")
     /// How long to wait for snapshots. A cluster's first one can take hours.
     private static let snapshotSeconds = 30
+    /// How long the process may take to accept the request.
+    private static let silenceSeconds = 30
 
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("How long to wait for the shutdown.", valueName: "seconds")) var timeout = 180
@@ -20,15 +22,8 @@ struct Down: ParsableCommand {
             return print("nothing is running in \(directory.path)")
         }
         awaitSnapshots()
-        do {
-            for name in try region.client.send(AdminRequest(machine ? .leave : .stop)).incompleteSnapshots ?? [] {
-                Terminal.note("the snapshot \(name) is incomplete: if it came from `backup create`, create it again")
-            }
-        } catch is RegionError {
-            // A host with little to stop can exit before it has sent its reply.
-            guard FileLock.holder(directory.lock) != nil else { return print("stopped") }
-            throw RegionError(
-                "process \(pid) is running the region but does not respond", remedy: "stop it with `kill \(pid)`")
+        for name in try requestStop(of: pid)?.incompleteSnapshots ?? [] {
+            Terminal.note("the snapshot \(name) is incomplete: if it came from `backup create`, create it again")
         }
         let end = ContinuousClock.now + .seconds(timeout)
         var patience = ContinuousClock.now + .seconds(3)
@@ -44,6 +39,23 @@ struct Down: ParsableCommand {
             Thread.sleep(forTimeInterval: 0.05)
         }
         print("stopped")
+    }
+
+    /// Repeats the request while the process does not listen, because it is starting or already stopping.
+    /// - Returns: nil if the process has exited without a reply, as a host with little to stop may
+    private func requestStop(of pid: Int32) throws -> AdminReply? {
+        let end = ContinuousClock.now + .seconds(min(timeout, Self.silenceSeconds))
+        while FileLock.holder(region.directory.lock) != nil {
+            do { return try region.client.send(AdminRequest(machine ? .leave : .stop)) } catch is RegionError {
+                guard ContinuousClock.now < end else {
+                    throw RegionError(
+                        "process \(pid) is running the region but does not respond",
+                        remedy: "stop it with `kill \(pid)`")
+                }
+                Thread.sleep(forTimeInterval: 0.05)
+            }
+        }
+        return nil
     }
 
     /// Waits for snapshots that are being created, because the supervisor keeps their requests only in memory.
