@@ -536,6 +536,19 @@ def test_a_wiped_host_elects_no_machine_that_lacks_a_cluster(make_region):
 
 
 @pytest.mark.long
+def test_a_wiped_host_gets_the_metadata_although_nothing_changes(make_region):
+    machines = Machines(make_region, "--no-api", "--no-demo")
+    region, wiped, _ = machines.by_zone.values()
+    region.wait_nodes("up")
+    copy = wiped.directory / "storage/storage-b/metadata.sqlite"
+    until("the copies are up to date", lambda: copy.exists() and revision(wiped) == revision(region))
+    machines.kill("b")
+    shutil.rmtree(wiped.directory)
+    wiped.command("host", region.directory / "hosts/b.json", "--detach")
+    until("it has a copy, and so a vote", copy.exists, 60)
+
+
+@pytest.mark.long
 def test_a_supervisor_refuses_the_invitation_of_another_machine(make_region):
     region = Machines(make_region).region
     region.down()

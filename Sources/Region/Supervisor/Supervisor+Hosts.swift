@@ -133,7 +133,11 @@ extension Supervisor {
             if host.contact != contact {
                 contact = host.contact
                 setup.copies.retry()
-                if contact != nil { try? setup.noteReturn(ofZone: host.line.host.zone) }
+                if contact != nil {
+                    try? setup.noteReturn(ofZone: host.line.host.zone)
+                    // The machine may have been wiped. It has no vote until it has a copy.
+                    try? setup.saveCopies()
+                }
             }
             if let report = host.report {
                 do { try end(report, on: host) } catch {
