@@ -299,7 +299,6 @@ def test_older_metadata_replaces_no_newer_copy(make_region, hosts_first):
     assert [cluster["id"] for cluster in region.status()["clusters"]] == ["demo", "twin"]
 
 
-@pytest.mark.long
 def test_the_region_outlives_its_supervisor(machines):
     """The supervisor is lost along with the writer. Clients know the machines' addresses, and no operator intervenes.
     """
