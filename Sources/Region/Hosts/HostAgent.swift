@@ -98,13 +98,13 @@ package final class HostAgent: Sendable {
     private static func retire(_ directory: DataDirectory, for path: String?) throws {
         // A directory with an invitation is a host's, even if a change of role was interrupted.
         if !directory.isOfHost {
-            let authority = try? String(contentsOfFile: directory.authorityFile, encoding: .utf8)
-            guard let path, try Invitation.load(path).authority == authority else {
+            let invitation = try path.map(Invitation.load)
+            guard let path, let invitation, invitation.isOfRegion(in: directory) else {
                 throw RegionError(
                     "\(directory.path) already contains a region", remedy: "choose another directory with --data")
             }
             // A successor invites this machine's own zone. Damaged metadata must not keep it from joining.
-            let zone = try Invitation.load(path).zone
+            let zone = invitation.zone
             let hosts = (try? MetadataStore(path: directory.metadata).hosts()) ?? []
             guard !hosts.contains(where: { $0.zone == zone }) else {
                 throw RegionError(

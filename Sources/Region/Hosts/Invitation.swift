@@ -50,6 +50,11 @@ package struct Invitation: Codable, Hashable, Sendable {
     /// The name in the certificate of a zone's host.
     package static func name(ofZone zone: String) -> String { "host-\(zone)" }
 
+    /// Whether this invitation comes from the region that the directory belongs to.
+    func isOfRegion(in directory: DataDirectory) -> Bool {
+        (try? String(contentsOfFile: directory.authorityFile, encoding: .utf8)) == authority
+    }
+
     /// Writes the PEM files that TLS connections load.
     package func install(in directory: DataDirectory) throws -> TransportSecurity {
         let base = "\(directory.tls)/\(Self.name(ofZone: zone))"

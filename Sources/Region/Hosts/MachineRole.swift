@@ -28,8 +28,7 @@ package enum MachineRole: Sendable {
     /// Whether the invitation is for the address that this supervisor's directory has already, like the one that its
     /// machine joined with before it took over. Such a file does not show that another machine runs the region.
     package static func isRedundant(invitation path: String, in directory: DataDirectory) -> Bool {
-        let authority = try? String(contentsOfFile: directory.authorityFile, encoding: .utf8)
-        guard directory.hasMetadata, let invitation = try? Invitation.load(path), invitation.authority == authority
+        guard directory.hasMetadata, let invitation = try? Invitation.load(path), invitation.isOfRegion(in: directory)
         else { return false }
         return (try? RegionSetup.address(MetadataStore(path: directory.metadata))) == invitation.address
     }
