@@ -141,7 +141,7 @@ extension Backups {
         }
     }
 
-    /// Whether a snapshot is of an unknown volume, and sealed under a key that this region lacks.
+    /// Whether a snapshot is of an unknown volume, and this region's key ring cannot open it.
     private func isForeign(_ snapshot: Snapshot) throws -> Bool {
         guard let volume = VolumeID(text: snapshot.volume) else { return false }
         let isKnown = try setup.metadata.volumes().contains { $0.id == volume }
