@@ -192,8 +192,7 @@ def test_removing_an_unreachable_writer_without_a_quorum_holds_up_no_other_comma
         removal = pool.submit(
             until, "the writer is removed",
             lambda: region.perform("removeInstance", instance=old) and not region.cluster()["instances"])
-        log = region.directory / "logs/region.log"
-        until("the supervisor tries to fence it", lambda: "fencing a removed writer" in log.read_text())
+        region.wait_logged("region", "fencing a removed writer")
         # Several, because one could slip in between the end of the attempt and the rest of the removal.
         for _ in range(3):
             assert region.perform("retireInstance", instance="nobody")
