@@ -36,12 +36,7 @@ extension VolumeReader {
 
     /// Whether all the nodes can serve the volume as of an LSN. If so, it stays pinned for a minute.
     package func isReadable(at lsn: LSN, on nodes: [NodeID]) -> Bool {
-        let holder = UInt64.random(in: 1 ... .max)
-        let found = transport.answers(
-            fromAll: nodes,
-            to: { .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: StorageHost.pinLeaseSeconds) },
-            read: { node, _ in node })
-        return found.good.count == nodes.count
+        pin(lsn, holder: .random(in: 1 ... .max), seconds: StorageHost.pinLeaseSeconds, on: nodes) == nodes.count
     }
 
     /// Creates the clone on the nodes. A partly created clone is unusable.

@@ -49,10 +49,14 @@ package final class VolumeReader: Sendable {
     }
 
     /// Takes or renews a lease on an LSN. Zero seconds releases it.
-    func pin(_ lsn: LSN, holder: UInt64, seconds: UInt32) {
-        _ = transport.answers(
-            fromAll: nodes, to: { .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) },
-            read: { $1 })
+    /// - Parameter chosen: the nodes to ask; nil for all
+    /// - Returns: how many nodes accepted it
+    @discardableResult
+    func pin(_ lsn: LSN, holder: UInt64, seconds: UInt32, on chosen: [NodeID]? = nil) -> Int {
+        let found = transport.answers(
+            fromAll: chosen ?? nodes, to: { .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) },
+            read: { node, _ in node })
+        return found.good.count
     }
 
     /// The status of each node that answers, and the nodes that do not.
@@ -71,8 +75,9 @@ package final class VolumeReader: Sendable {
     }
 
     /// For each group, the SCL that a node needs to serve reads as of `lsn`.
-    package func ends(at lsn: LSN) throws -> [GroupID: LSN] {
-        try transport.ends(of: volume, at: lsn, from: transport.nodes)
+    /// - Parameter limit: the timeout for the last node asked
+    package func ends(at lsn: LSN, limit: Duration = PendingCall.limit) throws -> [GroupID: LSN] {
+        try transport.ends(of: volume, at: lsn, from: transport.nodes, limit: limit)
     }
 
     /// The namespace as of an LSN, from the first node that has it.

@@ -72,13 +72,15 @@ extension StorageTransport {
     /// annulled parts, and once all have learned of the takeover, none reaches that SCL until the group's next write.
     /// - Parameter nodes: asked in turn for the volume's history
     /// - Throws: if none of them has it up to `lsn`
-    func ends(of volume: VolumeID, at lsn: LSN, from nodes: [NodeID]) throws -> [GroupID: LSN] {
+    func ends(
+        of volume: VolumeID, at lsn: LSN, from nodes: [NodeID], limit: Duration = PendingCall.limit
+    ) throws -> [GroupID: LSN] {
         func tail(_ node: NodeID, _ answer: ByteBuffer) throws -> VolumeTail {
             let tail = try VolumeTail(node, answer)
             guard tail.lsn >= lsn else { throw DriverError("\(node) does not have the log up to \(lsn)") }
             return tail
         }
-        let found = answers(from: nodes, to: { .tail(volume: volume, node: $0) }, read: tail)
+        let found = answers(from: nodes, limit: limit, to: { .tail(volume: volume, node: $0) }, read: tail)
         guard let tail = found.good.first else {
             throw DriverError("no responding storage node has the log up to \(lsn)")
         }

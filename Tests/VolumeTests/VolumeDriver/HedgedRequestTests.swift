@@ -7,6 +7,7 @@ import SegmentCore
 import StorageNode
 import StorageWire
 import Testing
+import Threads
 import VolumeDriver
 import VolumeModel
 
@@ -56,6 +57,23 @@ import VolumeModel
         #expect(try reader.ends(at: LSN(7)) == expected)
     }
 
+    /// a1: | is asked, hangs, and does not time out ...
+    /// b1:                     | is asked, answers |
+    @Test func `a hedged request returns without waiting for the silent node`() throws {
+        let (reader, peers) = try Self.open()
+        defer { reader.close() }
+        defer { for peer in peers { close(peer) } }
+        let hasReturned = Latch()
+        startThread("request") {
+            if (try? reader.ends(at: LSN(7), limit: .seconds(86_400))) != nil { hasReturned.open() }
+        }
+        startThread("b1") {
+            Self.receive(24, from: peers[1])
+            Self.answer(1, Self.tail(upTo: LSN(7)), on: peers[1])
+        }
+        #expect(hasReturned.wait(.seconds(60)))
+    }
+
     /// a1: | is asked ............................ | answers
     /// b1:            | is asked, lacks the log |
     ///
@@ -93,5 +111,17 @@ import VolumeModel
         let (nodes, silent) = reader.survey()
         #expect(nodes.map(\.node.description) == ["a1", "b1"])
         #expect(silent == [])
+    }
+
+    /// Neither node answers until both are asked. A reader that asked one after the other would find a1 silent.
+    @Test func `a pin is sent to all nodes in parallel`() throws {
+        let (reader, peers) = try Self.open()
+        defer { reader.close() }
+        defer { for peer in peers { close(peer) } }
+        startThread("nodes") {
+            for peer in peers { Self.receive(44, from: peer) }
+            for peer in peers { Self.answer(1, ByteBuffer(), on: peer) }
+        }
+        #expect(reader.isReadable(at: LSN(7), on: reader.nodes))
     }
 }
