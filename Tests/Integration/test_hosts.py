@@ -297,6 +297,40 @@ def test_older_metadata_replaces_no_newer_copy(make_region, hosts_first):
 
 
 @pytest.mark.long
+def test_a_supervisor_keeps_running_if_only_the_second_host_has_newer_metadata(make_region):
+    """If it gave up, the hosts would elect a successor, which would overwrite one of their copies."""
+    machines = Machines(make_region, "--take-over-after", "0")
+    region, ahead = machines.region, machines.by_zone["c"]
+    wait_all(region, 1)
+    region.down()
+    copies = [machines.by_zone[zone].directory / f"storage/storage-{zone}/metadata.sqlite" for zone in "ab"]
+    older, known = copies[1].read_bytes(), int(revision(machines.by_zone["b"])[0])
+    region.up()
+    until("zone c has a later revision", lambda: int(revision(ahead)[0]) > known)
+    for machine in machines.by_zone.values():
+        machine.down()
+    (region.directory / "metadata.sqlite").unlink()
+    for copy in copies:
+        copy.write_bytes(older)
+    before = revision(ahead)
+
+    machines.start("b")
+    region.command("up", "--detach", "--timeout", 1, check=False)
+    wait_all(region, 1)
+    supervisor = region.supervisor()
+    machines.start("c")
+    region.wait("the newer copy is reported", lambda status: (
+        "has newer metadata" in status.get("staleCopies", {}).get("storage-c", "")))
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE later AS SELECT 42 AS answer")
+    # The error advises this.
+    region.command("backup", "create", "last")
+    assert "has newer metadata" in region.command("status", check=False).stdout
+    assert region.supervisor() == supervisor
+    assert revision(ahead) == before
+
+
+@pytest.mark.long
 def test_a_restored_supervisor_serves_no_volume_that_its_cluster_has_left(make_region):
     """Its machine starts first after a power failure, with a directory from before a backtrack."""
     machines = Machines(make_region, "--take-over-after", "8s")

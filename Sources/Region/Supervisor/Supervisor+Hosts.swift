@@ -158,6 +158,7 @@ extension Supervisor {
     private func end(_ report: HostReport, on host: RemoteMachine) throws {
         guard try !host.line.isAhead() else {
             // The start would have been refused. Engines could commit to a volume that their cluster has left.
+            // But a confirmed host may have this run's changes, and an election would then erase either host's copy.
             if !hosts.values.contains(where: { $0.line.isConfirmed }) { fail(with: .isBehind(host.line.host)) }
             return
         }
