@@ -9,17 +9,25 @@ import SimulationKit
 struct PostgresModelServer {
     /// Disables random failures.
     private let isCalm: Bool
+    /// Whether descriptions vary at random, as after DDL. Otherwise they depend only on the statement's text.
+    private let changesColumns: Bool
     private(set) var status = TransactionStatus.idle
     /// Set when the server receives something that a correct relay never sends.
     private(set) var complaint: String?
-    private var prepared: Set<String> = []
+    /// Whether each prepared statement returns rows, by name.
+    private var prepared: [String: Bool] = [:]
+    /// Likewise for the statement that was bound last.
+    private var portalHasRows = false
     private var skips = false
     private var copying = false
     private var input = ByteBuffer()
     /// The simulated WAL position, which advances at random.
     private var log = 1
 
-    init(isCalm: Bool) { self.isCalm = isCalm }
+    init(isCalm: Bool, changesColumns: Bool) {
+        self.isCalm = isCalm
+        self.changesColumns = changesColumns
+    }
 
     /// Consumes bytes from the relay and writes the replies to `out`.
     mutating func receive(_ bytes: ByteBuffer, _ random: inout SimulationRandom, _ out: inout ByteBuffer) {
@@ -49,26 +57,32 @@ struct PostgresModelServer {
             script(text, &random, &out)
             if !copying { out.writePostgresReady(status) }
         case FrontendMessage.parse:
-            let name = message.postgresString(at: start, limit: end)?.text ?? ""
-            if !name.isEmpty, !prepared.insert(name).inserted { return fail("42P05", &out) }
-            if name.isEmpty { prepared.insert("") }
+            let first = message.postgresString(at: start, limit: end)
+            let name = first?.text ?? ""
+            let text = first.flatMap { message.postgresString(at: $0.next, limit: end)?.text } ?? ""
+            if !name.isEmpty, prepared[name] != nil { return fail("42P05", &out) }
+            prepared[name] = text.utf8.starts(with: "SELECT".utf8)
             if status == .failed { return fail("25P02", &out) }
             out.writePostgresEmpty(BackendMessage.parseComplete)
         case FrontendMessage.bind:
             let portal = message.postgresString(at: start, limit: end)
             let name = portal.flatMap { message.postgresString(at: $0.next, limit: end)?.text } ?? ""
-            guard prepared.contains(name) else { return fail("26000", &out) }
+            guard let hasRows = prepared[name] else { return fail("26000", &out) }
             if status == .failed { return fail("25P02", &out) }
+            portalHasRows = hasRows
             out.writePostgresEmpty(BackendMessage.bindComplete)
         case FrontendMessage.describe:
+            var hasRows = portalHasRows
             if message.getInteger(at: start, as: UInt8.self) == UInt8(ascii: "S") {
                 let name = message.postgresString(at: start + 1, limit: end)?.text ?? ""
-                guard prepared.contains(name) else { return fail("26000", &out) }
+                guard let known = prepared[name] else { return fail("26000", &out) }
+                hasRows = known
                 out.writePostgresMessage(BackendMessage.parameterDescription) { $0.writeInteger(UInt16(0)) }
             }
-            if !isCalm, random.chance(1, in: 3) {
+            if changesColumns { hasRows = random.chance(2, in: 3) }
+            if !hasRows {
                 out.writePostgresEmpty(BackendMessage.noData)
-            } else if !isCalm, random.chance(1, in: 3) {
+            } else if changesColumns, random.chance(1, in: 3) {
                 out.writePostgresTextColumns(["changed"])
             } else {
                 out.writePostgresTextColumns(["a", "b"])
@@ -78,7 +92,7 @@ struct PostgresModelServer {
             rows(&random, &out)
             out.writePostgresCommandComplete("SELECT 1")
         case FrontendMessage.close:
-            if let name = message.postgresString(at: start + 1, limit: end)?.text { prepared.remove(name) }
+            if let name = message.postgresString(at: start + 1, limit: end)?.text { prepared[name] = nil }
             out.writePostgresEmpty(BackendMessage.closeComplete)
         case FrontendMessage.sync:
             skips = false
@@ -151,14 +165,15 @@ struct PostgresModelServer {
             if words.count > 1, words[1].uppercased() == "ALL" {
                 prepared.removeAll()
             } else if first == "DEALLOCATE", words.count > 1 {
-                guard prepared.remove(String(words[1])) != nil else { return error("26000", &out) }
+                guard prepared.removeValue(forKey: String(words[1])) != nil else { return error("26000", &out) }
             }
             out.writePostgresCommandComplete(first)
         case "PREPARE":
-            guard words.count > 1, prepared.insert(String(words[1])).inserted else { return error("42P05", &out) }
+            guard words.count > 1, prepared[String(words[1])] == nil else { return error("42P05", &out) }
+            prepared[String(words[1])] = true
             out.writePostgresCommandComplete(first)
         case "EXECUTE":
-            guard words.count > 1, prepared.contains(String(words[1])) else { return error("26000", &out) }
+            guard words.count > 1, prepared[String(words[1])] != nil else { return error("26000", &out) }
             rows(&random, &out)
             out.writePostgresCommandComplete("SELECT 1")
         case "SET":

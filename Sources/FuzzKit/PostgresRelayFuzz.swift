@@ -47,11 +47,12 @@ package enum PostgresRelayFuzz: FuzzTarget {
             session = PostgresClientSession(
                 settings: .none, reported: [:], defaults: [:], registry: StatementRegistry())
             session.splitsReads = random.chance(1, in: 3)
-            // The last one is a reader.
-            for number in 0..<3 {
-                servers.append(
-                    (Self.backend(), PostgresModelServer(isCalm: conversation.isCalm && number < 2)))
-            }
+            for number in 0..<3 { servers.append((Self.backend(), Self.model(number, for: conversation))) }
+        }
+
+        /// Server 2 is a reader. It may fail even in a calm conversation, but it has the writer's tables.
+        private static func model(_ number: Int, for conversation: PostgresConversation) -> PostgresModelServer {
+            PostgresModelServer(isCalm: conversation.isCalm && number < 2, changesColumns: !conversation.isCalm)
         }
 
         private static func backend() -> PostgresBackendSession {
@@ -188,7 +189,7 @@ package enum PostgresRelayFuzz: FuzzTarget {
             backend = nil
             toServer = ByteBuffer()
             fromServer = ByteBuffer()
-            servers[current] = (Self.backend(), PostgresModelServer(isCalm: conversation.isCalm && current < 2))
+            servers[current] = (Self.backend(), Self.model(current, for: conversation))
             var out = RelayOutput()
             let loss = session.backendLost(ServerError(code: "08006", message: "lost"), toClient: &out)
             collect(&out)
