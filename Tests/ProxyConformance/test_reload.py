@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reloading the configuration while clients are connected, and querying the proxy from the command line."""
-import json, socket, subprocess, threading
+import itertools, json, socket, subprocess, threading, time
 
 import psycopg
 import pymysql
@@ -265,5 +265,28 @@ def test_a_failed_reload_is_retried(cluster):
             cluster.reload_proxy(text.replace(f"port: {cluster.reader_port}, role: READ_ONLY", f"port: {port}"))
             assert until(lambda: said(cluster, "reload failed") > before, 10)
         assert until(lambda: gets_in(cluster, port=port), 30)
+    finally:
+        cluster.reconfigure(text)
+
+
+@pytest.mark.long
+def test_debug_logging_ends_without_a_reload(cluster):
+    text = cluster.config.read_text()
+    numbers = itertools.count()
+
+    def is_logged():
+        """A statement is written to the log before it is forwarded."""
+        statement = f"SELECT {next(numbers)} AS debugged"
+        client.execute(statement)
+        return said(cluster, statement) > 0
+
+    def logs_for(seconds):
+        cluster.reconfigure(f"{text}debug_logging_until: {int(time.time()) + seconds}\n")
+        return until(is_logged, seconds)
+    try:
+        with cluster.connect() as client:
+            # A stall of the machine can use up a short period.
+            assert any(logs_for(seconds) for seconds in (2, 8, 32))
+            assert until(lambda: not is_logged(), 60)
     finally:
         cluster.reconfigure(text)
