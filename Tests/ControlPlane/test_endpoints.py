@@ -53,7 +53,7 @@ def test_every_cluster_has_two_endpoints(api, postgres):
         "writer": cluster["Endpoint"], "reader": cluster["ReaderEndpoint"]}
     assert all(e["isListening"] for e in status["endpoints"])
     text = api.region.command("status").stdout
-    assert f"reader:demo: psql 'postgres://" in text and f"@{demo['ReaderEndpoint']}:" in text
+    assert "reader:demo: psql 'postgres://" in text and f"@{demo['ReaderEndpoint']}:" in text
 
 
 def test_custom_endpoint_lifecycle(api, postgres):

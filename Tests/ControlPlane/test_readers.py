@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from conftest import PASSWORD
 from harness.region import kill, until
 from test_endpoints import ask, connect, wait_endpoint
 from test_resources import refused

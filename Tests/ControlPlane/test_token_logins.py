@@ -99,8 +99,8 @@ def test_users_of_postgresql(api, postgres, tmp_path):
 
     def run(*statements):
         with psycopg.connect(host=writer, user="app", password=PASSWORD, dbname="postgres", autocommit=True) as c:
-            for statement in statements:
-                c.execute(statement)
+            for text in statements:
+                c.execute(text)
     run("CREATE ROLE jane LOGIN PASSWORD 'jane-1'", "CREATE ROLE carl LOGIN PASSWORD 'carl-1'", "GRANT rds_iam TO jane")
     endpoint = api.name("ep")
     with enabled(api, postgres):

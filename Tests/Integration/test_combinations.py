@@ -7,7 +7,7 @@ import json
 import psycopg
 import pytest
 
-from harness.cluster import remove, verify
+from harness.cluster import remove, verify, wait_members
 from harness.region import moment, until
 from test_clone import clone, strays
 from test_replace import BALLAST, lose, node_names, replacing, with_twin
@@ -21,11 +21,6 @@ def cluster(region, name):
 
 def groups(region, name):
     return json.loads(region.command("volume", "stat", "--cluster", name, "--json").stdout)["groups"]
-
-
-def wait_members(region, name, nodes):
-    until(f"{name} is on {nodes}", lambda: all(group["sets"] == [nodes.split()] for group in groups(region, name)),
-          context=lambda: groups(region, name))
 
 
 def grow(region, name):

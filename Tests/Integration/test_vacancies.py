@@ -7,7 +7,7 @@ import sqlite3
 import psycopg
 import pytest
 
-from harness.cluster import verify
+from harness.cluster import verify, wait_members
 from harness.region import moment, until
 from test_replace import lose
 
@@ -31,7 +31,7 @@ def restored_without_zone_c(make_region, layout):
     region.command("backup", "create", "first")
     region.fault("kill-az", "c")
     region.command("backup", "restore", "copy", "--snapshot", "first")
-    assert len(wait_members(region, "a1 a2 b1 b2")) > 1
+    assert len(wait_members(region, "copy", "a1 a2 b1 b2")) > 1
     return region
 
 
@@ -43,17 +43,6 @@ def set_running(region, running):
     assert region.perform("ensureInstance", cluster="copy", instance="copy-1", isRunning=running)
     if not running:
         until("the cluster has stopped", lambda: copy(region)["status"] == "stopped")
-
-
-def wait_members(region, nodes):
-    """Waits until the running nodes agree that every group has exactly these members, and returns the groups."""
-    def segments():
-        volume = copy(region)["volume"]
-        return [segment for node in region.status()["nodes"] if node["state"] == "up"
-                for segment in node["detail"]["segments"] if segment["volume"] == volume]
-    until(f"the members are {nodes}", lambda: {str(s["sets"]) for s in segments()} == {str([nodes.split()])},
-          context=segments)
-    return {segment["group"] for segment in segments()}
 
 
 def check_without_zone_b(region):
@@ -72,7 +61,7 @@ def test_the_zone_returns(make_region, layout):
     assert result.returncode != 0 and "does not have six copies" in result.stderr
     assert "copy: 4 of 6 copies are up" in region.command("status").stdout
     region.heal()
-    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    wait_members(region, "copy", "a1 a2 b1 b2 c1 c2")
     check_without_zone_b(region)
 
 
@@ -81,7 +70,7 @@ def test_the_zone_returns_while_there_is_no_writer(make_region, layout):
     region = restored_without_zone_c(make_region, layout)
     set_running(region, False)
     region.heal()
-    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    wait_members(region, "copy", "a1 a2 b1 b2 c1 c2")
     set_running(region, True)
     check_without_zone_b(region)
 
@@ -91,14 +80,14 @@ def test_a_clone_is_made_and_backtracked_without_a_zone(make_region, layout):
     region = filled(make_region, layout)
     region.fault("kill-az", "c")
     region.command("clone", "copy", "--cluster", "demo")
-    assert len(wait_members(region, "a1 a2 b1 b2")) > 1
+    assert len(wait_members(region, "copy", "a1 a2 b1 b2")) > 1
     then = moment()
     with psycopg.connect(copy(region)["writer"]["url"], autocommit=True) as connection:
         connection.execute("DROP TABLE t")
     result = region.command("backtrack", "--cluster", "copy", "--to", then)
     assert "only in the backups" not in result.stdout + result.stderr
     region.heal()
-    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    wait_members(region, "copy", "a1 a2 b1 b2 c1 c2")
     check_without_zone_b(region)
 
 
@@ -106,7 +95,7 @@ def test_the_absent_nodes_are_replaced(make_region):
     region = restored_without_zone_c(make_region, "compact")
     for node in "c1", "c2":
         region.command("volume", "replace", node)
-    wait_members(region, "a1 a2 b1 b2 c3 c4")
+    wait_members(region, "copy", "a1 a2 b1 b2 c3 c4")
     check_without_zone_b(region)
 
 
@@ -118,9 +107,9 @@ def test_one_of_the_four_copies_is_lost(make_region, layout, has_writer):
     set_running(region, has_writer)
     lose(region, "a2")
     region.heal()
-    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    wait_members(region, "copy", "a1 a2 b1 b2 c1 c2")
     region.command("volume", "replace", "a2")
-    wait_members(region, "a1 a3 b1 b2 c1 c2")
+    wait_members(region, "copy", "a1 a3 b1 b2 c1 c2")
     set_running(region, True)
     check_without_zone_b(region)
 
@@ -139,4 +128,4 @@ def test_a_stalled_creation_with_vacancies_gets_the_new_node(make_region):
     region.command("volume", "replace", "b2")
     until("b2 is gone", lambda: "b2" not in [node["id"] for node in region.status()["nodes"]])
     set_running(region, True)
-    wait_members(region, "a1 a2 b1 b3 c1 c2")
+    wait_members(region, "copy", "a1 a2 b1 b3 c1 c2")

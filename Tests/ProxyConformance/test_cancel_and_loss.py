@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cancel requests, queueing, lost backends, failover."""
-import asyncio, concurrent.futures, contextlib, os, signal, socket, struct, subprocess, threading, time
+import asyncio, concurrent.futures, contextlib, os, signal, socket, struct, threading, time
 
 import asyncpg
 import psycopg

@@ -377,7 +377,8 @@ def test_metrics_of_a_removed_target(cluster):
     cluster.reload_proxy(changed.replace("max_connections: 4", "target_max_connections: 8, max_connections_percent: 50"))
     try:
         assert until(lambda: cluster.metric("AvailabilityPercentage") == 50, 10)
-        assert ("AvailabilityPercentage", f'{{ProxyName="test",TargetGroup="default",TargetRole="READ_ONLY"}}') in cluster.metrics()
+        assert ("AvailabilityPercentage",
+                '{ProxyName="test",TargetGroup="default",TargetRole="READ_ONLY"}') in cluster.metrics()
         assert cluster.metric("AvailabilityPercentage", **reader) == 0
         with cluster.connect() as one, cluster.connect(user="postgres", password="pw") as two:
             one.execute("SELECT 1")

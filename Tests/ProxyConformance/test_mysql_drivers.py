@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """MySQL and MariaDB drivers and programs with their default behavior: everything works and nothing pins."""
-import concurrent.futures, os, struct, subprocess
+import concurrent.futures, struct, subprocess
 
 import mysql.connector
 import pymysql

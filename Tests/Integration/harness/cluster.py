@@ -30,6 +30,19 @@ def wait_writer_other_than(region, old):
     return region.wait("another instance is the writer", done)["clusters"][0]
 
 
+def wait_members(region, name, nodes):
+    """Waits until these nodes agree that they alone are the members of a cluster's groups, and returns the groups."""
+    members = nodes.split()
+
+    def segments():
+        status = region.status()
+        volume = next(cluster["volume"] for cluster in status["clusters"] if cluster["id"] == name)
+        return [segment for node in status["nodes"] if node["state"] == "up" and node["id"] in members
+                for segment in node["detail"]["segments"] if segment["volume"] == volume]
+    until(f"{name} is on {nodes}", lambda: {str(s["sets"]) for s in segments()} == {str([members])}, context=segments)
+    return {segment["group"] for segment in segments()}
+
+
 def fail_over(region, committer, act):
     """Disrupts the writer under commit load and waits for another instance to replace it.
 

@@ -3,7 +3,6 @@
 binlog, where there is one, says the same as InnoDB."""
 
 import contextlib
-import random
 
 import pytest
 

@@ -5,7 +5,6 @@ The directory must be one that any account may enter: as root, engines run as `m
 """
 
 import os
-import subprocess
 
 import pytest
 
