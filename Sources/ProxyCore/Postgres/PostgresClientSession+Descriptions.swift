@@ -22,12 +22,9 @@ extension PostgresClientSession {
             let variant = registry.statement(parseTail: typed, under: key, effects: statement.effects)
             statements.replace(entry.name, with: variant)
         case .unnamed(let serial):
-            guard serial == unnamedSerial, let old = unnamedParse else { return }
+            guard serial == unnamedSerial, let tail = unnamedTail else { return }
             unnamedColumns = columns
-            // Type, length, and the zero that ends the empty name.
-            guard let tail = old.getSlice(at: old.readerIndex + 6, length: old.readableBytes - 6),
-                let typed = description.typed(tail)
-            else { return }
+            guard let typed = description.typed(tail) else { return }
             var message = ByteBuffer()
             message.writePostgresMessage(FrontendMessage.parse) {
                 $0.writeInteger(UInt8(0))

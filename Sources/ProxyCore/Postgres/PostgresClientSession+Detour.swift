@@ -67,16 +67,14 @@ extension PostgresClientSession {
     }
 
     private func isReadStatement(named name: [UInt8]) -> Bool {
-        if name.isEmpty {
-            // Type, length, and the zero that ends the empty name.
-            guard let message = unnamedParse,
-                let end = message.indexOfZero(from: message.readerIndex + 6, limit: message.writerIndex)
-            else { return false }
-            return isRead(message, from: message.readerIndex + 6, to: end)
-        }
-        guard let statement = name.withUnsafeBytes({ statements.find($0) }), case .parse(let tail) = statement.origin,
-            let end = tail.indexOfZero(from: tail.readerIndex, limit: tail.writerIndex)
+        if name.isEmpty { return unnamedTail.map { isRead(parseTail: $0) } ?? false }
+        guard let statement = name.withUnsafeBytes({ statements.find($0) }), case .parse(let tail) = statement.origin
         else { return false }
+        return isRead(parseTail: tail)
+    }
+
+    private func isRead(parseTail tail: ByteBuffer) -> Bool {
+        guard let end = tail.indexOfZero(from: tail.readerIndex, limit: tail.writerIndex) else { return false }
         return isRead(tail, from: tail.readerIndex, to: end)
     }
 

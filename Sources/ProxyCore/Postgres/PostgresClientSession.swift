@@ -84,6 +84,10 @@ public final class PostgresClientSession {
     var statements = StatementTable()
     /// A Parse message for the unnamed statement, to be repeated where the server does not have it.
     var unnamedParse: ByteBuffer?
+    /// Its text and parameter types, which follow the message's type, its length, and the zero of the empty name.
+    var unnamedTail: ByteBuffer? {
+        unnamedParse.flatMap { $0.getSlice(at: $0.readerIndex + 6, length: $0.readableBytes - 6) }
+    }
     /// Its result columns, if the client has had it described.
     var unnamedColumns: ResultColumns?
     var unnamedEffects = ScriptEffects.plain
