@@ -44,8 +44,9 @@ extension HostAgent {
         try standing.withLock { standing in
             var changed = standing.succession
             try change(&changed)
-            let (old, new) = (standing.succession.term, changed.term)
-            if new != old || new?.address != old?.address { try TermStore(directory).save(new) }
+            if let term = changed.term, term.isNews(after: standing.succession.term) {
+                try TermStore(directory).save(term)
+            }
             standing.succession = changed
         }
     }

@@ -20,9 +20,13 @@ package struct Term: Codable, Equatable, Sendable {
     /// The supervisor's last known address.
     package var address: String { movedTo ?? holder }
 
+    /// Ignores a move, so that a supervisor at a new address is not taken for its own rival.
     package static func == (left: Term, right: Term) -> Bool {
         left.number == right.number && left.holder == right.holder
     }
+
+    /// Whether this is another term than `known`, or the same one at another address.
+    func isNews(after known: Term?) -> Bool { self != known || address != known?.address }
 }
 
 /// Tells a supervisor that another machine has taken over its region.
@@ -62,5 +66,5 @@ package struct TermStore {
     }
 
     /// Durable when it returns. Writes even an unchanged term, because the last attempt may have failed to sync it.
-    func save(_ term: Term?) throws { if let term { try PrivateFile.write(JSONEncoder().encode(term), to: file) } }
+    func save(_ term: Term) throws { try PrivateFile.write(JSONEncoder().encode(term), to: file) }
 }
