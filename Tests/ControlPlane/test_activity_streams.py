@@ -169,6 +169,32 @@ def test_a_draining_reader_is_streamed(api, postgres, key):
         api.wait("db_instance_deleted", DBInstanceIdentifier=name)
 
 
+@pytest.mark.long
+def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
+    """The disabled key keeps them on the instance until its engine has stopped."""
+    name, kms = f"{postgres}-deleted", api.client("kms")
+
+    def states():
+        return [reader["state"] for cluster in api.region.status()["clusters"] for reader in cluster["readers"]
+                if reader["id"] == name]
+    with streaming(api, postgres, key) as reader:
+        api.rds.create_db_instance(
+            DBInstanceIdentifier=name, DBClusterIdentifier=postgres, Engine="aurora-postgresql",
+            DBInstanceClass="db.r6g.large")
+        api.wait("db_instance_available", DBInstanceIdentifier=name)
+        at = api.instance(name)["Endpoint"]
+        kms.disable_key(KeyId=key)
+        try:
+            with contextlib.closing(connect(api, postgres, host=at["Address"], port=at["Port"])) as client:
+                client.execute("SELECT 'last words'")
+            api.rds.delete_db_instance(DBInstanceIdentifier=name)
+            until("the instance has stopped", lambda: states() in ([], ["stopped"]), 60)
+        finally:
+            kms.enable_key(KeyId=key)
+        api.wait("db_instance_deleted", DBInstanceIdentifier=name)
+        reader.find(commandText="last words")
+
+
 def test_mariadb(api, maria, key):
     with streaming(api, maria, key) as reader:
         ask(api, maria, "CREATE USER watched IDENTIFIED BY 'a-secret'")

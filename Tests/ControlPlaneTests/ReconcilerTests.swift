@@ -190,6 +190,24 @@ import Testing
         try await fixture.reconcile(plane) { $0.instances.isEmpty }
     }
 
+    @Test(.mustEnd, arguments: [false, true])
+    func `a deletion waits for the instance's activity until time is up or the stream stops`(stops: Bool) async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
+        let activity = ActivityStream(masterKey: "k", keyAsNamed: nil, created: .now, isUrgent: false)
+        try await fixture.keeper.update { $0.clusters["c"]?.activity = activity }
+        while await plane.awaitedActivity.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
+        try await fixture.keeper.update { state in
+            if stops {
+                state.clusters["c"]?.activity?.isWanted = false
+            } else {
+                state.instances["i"]?.deleted = Self.past
+            }
+        }
+        try await fixture.reconcile(plane) { $0.instances.isEmpty }
+    }
+
     @Test(.mustEnd) func `a failover that does not start fails after a minute`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")

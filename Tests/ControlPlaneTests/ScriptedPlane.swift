@@ -21,6 +21,8 @@ actor ScriptedPlane: DataPlane {
     private var obstacle: String?
     private var isLocked = false
     private var sessions: [ActiveSession] = []
+    /// The instances whose removal has waited for their activity, which is never delivered.
+    private(set) var awaitedActivity: Set<String> = []
     /// The custom endpoints it was given, by name.
     private(set) var endpoints: [String: EndpointSpec] = [:]
     /// Proxies' endpoints that have an address for other machines.
@@ -300,7 +302,13 @@ actor ScriptedPlane: DataPlane {
         InstanceFacts(sessions)
     }
     func retireInstance(_ id: String) async throws {}
-    func removeInstance(_ id: String) async throws { instances.removeAll { $0.id == id } }
+    func removeInstance(_ id: String, awaitsActivity: Bool = false) async throws {
+        if awaitsActivity {
+            awaitedActivity.insert(id)
+        } else {
+            instances.removeAll { $0.id == id }
+        }
+    }
     func configureInstance(_ id: String, settings: [String: String], replacing names: Set<String>?) async throws {
         replacedSettings[id] = names
     }

@@ -59,10 +59,11 @@ actor ActivityDelivery {
 
     private func deliver(_ cluster: ClusterRecord) async {
         var isTaken = true
+        // A deletion waits for this, even that of an instance whose start with the stream was never recorded.
         for instance in keeper.state.members(of: cluster.id)
-        where instance.activity != nil && instance.status != .stopped {
+        where instance.status == .deleting || instance.activity != nil && instance.status != .stopped {
             do { try await deliver(instance, of: cluster) } catch {
-                // An instance that is being deleted serves its last clients, or is already gone.
+                // An instance that is being deleted may be stopping, or already gone.
                 guard instance.status != .deleting else { continue }
                 isTaken = false
                 logger.info(

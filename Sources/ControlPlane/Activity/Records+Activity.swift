@@ -20,6 +20,13 @@ package struct ActivityStream: Codable, Equatable, Sendable {
     /// Why records are held back on the instances; nil if delivery is not blocked.
     package var obstacle: String?
 
+    package init(masterKey: String, keyAsNamed: String?, created: Timestamp, isUrgent: Bool) {
+        self.masterKey = masterKey
+        self.keyAsNamed = keyAsNamed
+        self.created = created
+        self.isUrgent = isUrgent
+    }
+
     /// The Kinesis stream name for the cluster with this resource id.
     package static func name(ofCluster resource: String) -> String { "aws-rds-das-\(resource)" }
 

@@ -81,7 +81,10 @@ package protocol DataPlane: KeyPlane {
     func inspect(_ instance: String, _ question: InstanceQuestion) async throws -> InstanceFacts
     /// Stops endpoints from routing new connections to a reader that is about to be removed.
     func retireInstance(_ id: String) async throws
-    func removeInstance(_ id: String) async throws
+    /// Stops an instance and removes it. Repeat the call until the instance is gone.
+    ///
+    /// - Parameter awaitsActivity: keep the stopped instance while it has undelivered activity, unless its zone is down
+    func removeInstance(_ id: String, awaitsActivity: Bool) async throws
     /// Changes a running engine's settings without a restart. They also apply to its next start.
     ///
     /// - Parameter names: the settings to drop before `settings` are added; nil for all

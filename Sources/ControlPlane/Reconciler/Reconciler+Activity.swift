@@ -5,6 +5,17 @@ internal import Engines
 
 /// Starting or stopping an activity stream restarts each engine, by default in its maintenance window.
 extension Reconciler {
+    /// The longest that a deletion waits for the delivery of the instance's activity, as when the key is unusable.
+    private static let deliverySecondsMax: Int64 = 600
+
+    /// Whether an instance that is being deleted must first hand over its records. A stream that ends needs none.
+    func awaitsActivity(of instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
+        guard cluster.activity?.isWanted == true, cluster.status != .deleting, let asked = instance.deleted else {
+            return false
+        }
+        return Timestamp.now.seconds - asked.seconds < Self.deliverySecondsMax
+    }
+
     /// Whether a running instance must restart now to match its cluster's activity stream.
     func isActivityDue(of instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
         guard instance.activity != cluster.activity(of: instance) else { return false }

@@ -91,7 +91,7 @@ extension Reconciler {
             guard others.isEmpty else { return }
         }
         guard try await isQuiet(instance, cluster, found) else { return }
-        try await plane.removeInstance(instance.planeID)
+        try await plane.removeInstance(instance.planeID, awaitsActivity: awaitsActivity(of: instance, in: cluster))
         crash.pass("instance-removed")
         looked[instance.id] = nil
         guard found?.instanceIDs.contains(instance.planeID) != true else { return }

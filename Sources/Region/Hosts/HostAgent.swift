@@ -273,6 +273,9 @@ package final class HostAgent: Sendable {
             if let role = request.role { return try pass(request, to: role, emit: emit) }
             switch (request.command, request.order) {
             case (.watch, _): try watch(in: request.term, emit)
+            case (.activity, _):
+                guard let id = request.instance else { throw Self.unclear }
+                reply.activity = try machine.activity(of: id, without: request.done ?? [])
             case (.host, .report?): reply.copy = copy.withLock { $0 }
             case (.host, let command?):
                 reply.count = try perform(command, request.parcel)

@@ -47,6 +47,10 @@ struct LocalMachine: Machine {
         try Milestone.volumeFilled.volume(in: directory.instance(instance)) == "\(volume)"
     }
 
+    func activity(of instance: String, without done: [String]) throws -> [ActivityBatch] {
+        try ActivitySpool(ofInstance: directory.instance(instance)).take(without: done)
+    }
+
     /// The directory holds only a cache, configuration and logs. Everything else is in the volume.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
         DataDirectory.emptyInstance(directory.instance(id), of: engine)

@@ -17,6 +17,8 @@ protocol Machine: Sendable {
     func signal(_ number: Int32, engineOf instance: RoleConfiguration.Instance) throws -> Int
     /// Whether an instance has filled its volume, which may not be recorded anywhere else yet.
     func hasFilled(_ volume: VolumeID, instance: String) throws -> Bool
+    /// Like `ActivitySpool.take`, for an instance whose process has exited.
+    func activity(of instance: String, without done: [String]) throws -> [ActivityBatch]
     /// Removes all files of an instance whose process has exited.
     /// - Parameter engine: nil if the engine's settings are no longer known
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws

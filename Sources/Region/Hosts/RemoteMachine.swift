@@ -164,6 +164,13 @@ final class RemoteMachine: Machine {
         return report.instances[instance] == "\(volume)"
     }
 
+    func activity(of instance: String, without done: [String]) throws -> [ActivityBatch] {
+        var request = AdminRequest(.activity)
+        (request.instance, request.done) = (instance, done)
+        return try AdminClient(line).send(request, timeoutSeconds: ActivitySpool.fetchSeconds)
+            .required(\.activity, "activity")
+    }
+
     /// On a lost host, removal is deferred until the host is back: see `Supervisor.tidy`.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
         try? FileManager.default.removeItem(atPath: directory.configuration(RoleKind.instance.role(id)))

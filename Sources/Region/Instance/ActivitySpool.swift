@@ -11,6 +11,8 @@ internal import Synchronization
 /// removes a batch only after storing it elsewhere, so a crash of a process loses none, but a batch may be fetched
 /// twice. Nothing is synced, which would delay commits: a power failure may lose what has not been fetched.
 package final class ActivitySpool: Sendable {
+    /// The timeout for a response, which can be a megabyte. The network to the instance's machine may be slow.
+    static let fetchSeconds = 20
     /// The size limit of one response. A batch is at most half of it.
     private static let answerBytesMax = 1 << 20
 
@@ -31,6 +33,9 @@ package final class ActivitySpool: Sendable {
         self.directory = directory
         self.bytesMax = bytesMax
     }
+
+    /// - Parameter directory: the instance's own
+    convenience init(ofInstance directory: String) { self.init(directory: "\(directory)/activity") }
 
     /// Returns whether older batches were dropped.
     @discardableResult

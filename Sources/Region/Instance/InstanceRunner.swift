@@ -109,7 +109,7 @@ package final class InstanceRunner: Sendable {
         self.logger = logger
         self.onChange = onChange
         self.networkFault = networkFault
-        activity = ActivitySpool(directory: "\(role.directory)/activity")
+        activity = ActivitySpool(ofInstance: role.directory)
         settings = Mutex(role.engine)
         state = Mutex(State(created: !role.mayCreate))
     }

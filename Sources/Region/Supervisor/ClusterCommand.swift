@@ -48,7 +48,7 @@ package struct ClusterCommand: Codable, Sendable {
         /// `instance`, `isRunning`, `generation`, `settings`, `zone`, `tier`, `memoryBytes`, `instanceClass`. A
         /// cluster's first instance is its writer, later ones are readers.
         case ensureInstance
-        /// `instance`
+        /// `instance`, `awaitsActivity`
         case removeInstance
         /// `instance`: endpoints stop routing new clients to it, pending its removal.
         case retireInstance
@@ -110,6 +110,8 @@ package struct ClusterCommand: Codable, Sendable {
     package var generation: Int?
     /// If true, `ensureInstance` only changes an instance, and creates none.
     package var mustExist: Bool?
+    /// If true, `removeInstance` keeps the stopped instance until its activity has been fetched.
+    package var awaitsActivity: Bool?
     package var settings: [String: String]?
     /// The names of the settings that `configureInstance` drops before it adds `settings`. If nil, it drops all.
     package var replaced: Set<String>?

@@ -301,10 +301,16 @@ extension Supervisor {
 
     /// The caller repeats this until the instance is gone. Takes `commandLock`, but not while it waits for engines or
     /// storage nodes.
-    func removeInstance(_ id: String) throws {
+    ///
+    /// - Parameter awaitsActivity: keep the stopped instance while its spool has batches, unless its zone is down
+    func removeInstance(_ id: String, awaitsActivity: Bool) throws {
         if let cluster = try clusterToFailOver(from: id) { try awaken(cluster) }
         let stopped: InstanceRecord? = try commandLock.withLock { _ in try stopForRemoval(id) }
         guard let record = stopped, isGone(id) else { return }
+        if awaitsActivity, !isDown(zone: record.zone) {
+            retired.withLock { _ = $0.insert(id) }
+            guard try machine(ofZone: record.zone).activity(of: id, without: []).isEmpty else { return }
+        }
         // A writer on an unreachable machine has not stopped. Unless fenced, it could commit after a final backup.
         if let host = hosts[record.zone], host.contact == nil, let cluster = try setup.metadata.cluster(record.cluster),
             cluster.writer == id, cluster.state == .available

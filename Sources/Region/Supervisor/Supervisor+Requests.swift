@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import Glibc
 internal import Keyring
 internal import Synchronization
@@ -48,10 +49,7 @@ extension Supervisor {
             reply.backups =
                 try request.isFresh == true
                 ? waitingForObjectStore { try backups.report(isFresh: true) } : backups.report(isFresh: false)
-        case .activity:
-            // A batch can be a megabyte, and the network to the instance's machine may be slow.
-            reply.activity = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 20)
-                .activity
+        case .activity: reply.activity = try fetchActivity(request)
         case .inspect:
             reply.facts = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 5).facts
         case .endpoints:
@@ -82,7 +80,8 @@ extension Supervisor {
             reply.instance = try failOver(command)
         case .backtrack: reply.backtrack = try goBack(command, emit: emit)
         case .upgrade: try upgrade(command, emit: emit)
-        case .removeInstance: try removeInstance(named(command.instance))
+        case .removeInstance:
+            try removeInstance(named(command.instance), awaitsActivity: command.awaitsActivity == true)
         case .describeSource: reply.source = try globalSource(of: named(command.cluster))
         default:
             let content = try prepare(command, emit: emit)
@@ -94,6 +93,17 @@ extension Supervisor {
             reply.host = try commandLock.withLock { _ in try perform(command, content) }
         }
         return reply
+    }
+
+    private func fetchActivity(_ request: AdminRequest) throws -> [ActivityBatch]? {
+        let id = try named(request.instance)
+        // Only for an instance that never starts again: a runner must be alone with its spool.
+        if retired.withLock({ $0.contains(id) }), let record = try setup.metadata.instance(id), !record.isRunning,
+            hasEnded(id)
+        {
+            return try machine(ofZone: record.zone).activity(of: id, without: request.done ?? [])
+        }
+        return try client(ofInstance: id).send(request, timeoutSeconds: ActivitySpool.fetchSeconds).activity
     }
 
     /// Returns the path of the settings file with which the client runs the mount.

@@ -317,7 +317,11 @@ struct LocalDataPlane: DataPlane {
 
     func retireInstance(_ id: String) async throws { try await perform(ClusterCommand(.retireInstance, instance: id)) }
 
-    func removeInstance(_ id: String) async throws { try await perform(ClusterCommand(.removeInstance, instance: id)) }
+    func removeInstance(_ id: String, awaitsActivity: Bool) async throws {
+        var command = ClusterCommand(.removeInstance, instance: id)
+        command.awaitsActivity = awaitsActivity
+        try await perform(command)
+    }
 
     func configureInstance(_ id: String, settings: [String: String], replacing names: Set<String>?) async throws {
         var command = ClusterCommand(.configureInstance, instance: id)
