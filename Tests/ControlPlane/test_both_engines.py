@@ -180,6 +180,10 @@ def test_a_reader_is_renamed(api, trio):
     assert (address(api, other), api.instance(other)["DbiResourceId"]) == (host, resource)
     refused(trio.rds.describe_db_instances, "DBInstanceNotFound", DBInstanceIdentifier=reader)
     assert other in trio.members and trio.ask(host, "SELECT 1") == 1
+    assert f"{reader}/{other} " in api.region.command("status").stdout
+    assert f"{reader}: " in api.region.command("top", "--instance", other, "--seconds", 1).stdout
+    taken = api.region.command("instance", "add", other, "--cluster", trio.name, check=False)
+    assert f"{other} is the name of {reader}" in taken.stderr
 
 
 def test_the_maintenance_window_applies_a_class_change(api, trio):

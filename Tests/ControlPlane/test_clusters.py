@@ -448,11 +448,17 @@ def test_commands_refuse_a_name_that_was_swapped(api):
     api.rds.delete_db_instance(DBInstanceIdentifier=f"{copy}-1")
     api.rds.delete_db_cluster(DBClusterIdentifier=shop, SkipFinalSnapshot=True, DeleteAutomatedBackups=False)
     api.wait("db_cluster_deleted", DBClusterIdentifier=shop)
-    assert f"{copy} (API: {shop}) " in api.region.command("backup", "list").stdout
+    assert f"{copy}/{shop} " in api.region.command("backup", "list").stdout
+    api.region.command("backup", "verify", "--cluster", f"{copy}/{shop}")
     restore = ("backup", "restore", api.name(), "--cluster", shop)
     assert f"may mean {copy}" in api.region.command(*restore, check=False).stderr
     api.delete(old)
     assert f"may mean {copy}" in api.region.command(*restore, check=False).stderr
+    restored = api.name()
+    api.region.command("backup", "restore", restored, "--cluster", f"{copy}/{shop}")
+    until("the API has adopted the cluster and its instance", lambda: restored in [
+        instance["DBClusterIdentifier"] for instance in api.rds.describe_db_instances()["DBInstances"]])
+    api.delete(restored)
 
 
 def test_deletion(api):

@@ -256,6 +256,19 @@ import Testing
         #expect(await plane.apiNames.isEmpty)
     }
 
+    @Test(.mustEnd) func `the data plane knows an instance's new name when the rename is complete`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        _ = try await fixture.perform(
+            "ModifyDBInstance", ["DBInstanceIdentifier": "i", "NewDBInstanceIdentifier": "j"])
+        try await settle("c")
+        #expect(await plane.instanceAPINames == ["i": "j"])
+        _ = try await fixture.perform(
+            "ModifyDBInstance", ["DBInstanceIdentifier": "j", "NewDBInstanceIdentifier": "i"])
+        try await settle("c")
+        #expect(await plane.instanceAPINames.isEmpty)
+    }
+
     @Test(.mustEnd) func `a cluster that is renamed during a pass keeps its endpoints`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -35,6 +35,7 @@ actor ScriptedPlane: DataPlane {
     /// The source of each cluster's data, by cluster name.
     private(set) var origins: [String: ClusterOrigin] = [:]
     private(set) var apiNames: [String: String] = [:]
+    private(set) var instanceAPINames: [String: String] = [:]
     private(set) var backupDays: [String: Int] = [:]
     /// The allowed clients of each restricted cluster, and the number of updates since creation.
     private(set) var allowed: [String: [AddressRange]] = [:]
@@ -165,6 +166,7 @@ actor ScriptedPlane: DataPlane {
             found.readers = seen
             found.failover = failovers[cluster.id]
             found.apiName = apiNames[cluster.id]
+            found.instanceAPINames = instanceAPINames
             found.backupDays = backupDays[cluster.id]
             found.volume = volume(of: cluster.id)
             found.incarnation = "\(removals[cluster.id] ?? 0)"
@@ -220,6 +222,7 @@ actor ScriptedPlane: DataPlane {
     }
 
     func setAPIName(_ name: String?, of cluster: String) async throws { apiNames[cluster] = name }
+    func setAPIName(_ name: String?, ofInstance id: String) async throws { instanceAPINames[id] = name }
     func setBackupDays(_ days: Int, of cluster: String) async throws { backupDays[cluster] = days }
 
     func setAllowed(_ allowed: [AddressRange]?, of cluster: String) async throws {

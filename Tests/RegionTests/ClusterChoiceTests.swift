@@ -27,6 +27,18 @@ import Testing
         #expect(picked == ["copy", "copy", "shop", "shop"])
     }
 
+    @Test func `an instance goes by either name, unless that means two`() throws {
+        func pick(_ name: String) throws -> String {
+            try ClusterChoice.instance(name, among: ["i", "j", "k"], apiNames: ["i": "old", "j": "i"])
+        }
+        let refusal = RegionError(
+            "i means more than one instance since a rename in the API",
+            remedy: "use i/old for the one now named old, or j/i for the one now named i")
+        #expect(throws: refusal) { try pick("i") }
+        let picked = try ["old", "i/old", "j", "j/i", "k", "unknown"].map(pick)
+        #expect(picked == ["i", "i", "j", "j", "k", "unknown"])
+    }
+
     @Test func `an ambiguous or unknown cluster name gives an error that lists the choices`() {
         #expect(throws: RegionError("several clusters run here", remedy: "name one with --cluster: demo-my, demo-pg")) {
             try Self.choose(among: ["demo-my", "demo-pg"])

@@ -32,6 +32,8 @@ package protocol DataPlane: KeyPlane {
     func setBackupDays(_ days: Int, of cluster: String) async throws
     /// Records a cluster's name in the API, so that operators cannot mistake it for another; nil if it is `cluster`.
     func setAPIName(_ name: String?, of cluster: String) async throws
+    /// Likewise for an instance.
+    func setAPIName(_ name: String?, ofInstance id: String) async throws
     /// Restricts a cluster's endpoints to these clients; nil allows all. Existing connections stay open.
     func setAllowed(_ allowed: [AddressRange]?, of cluster: String) async throws
     /// Replaces the IAM token logins that a cluster's engines accept; nil allows none.

@@ -90,6 +90,8 @@ package struct ObservedCluster: Sendable {
     package var id: String
     /// As last set with `DataPlane.setAPIName`.
     package var apiName: String?
+    /// Likewise, by instance.
+    package var instanceAPINames: [String: String] = [:]
     package var engine: EngineKind
     /// Where its writer is reached on the data plane's own machine.
     package var host: String

@@ -16,6 +16,11 @@ extension Reconciler {
         let state = keeper.state
         guard let instance = state.instances[id], let cluster = state.clusters[instance.cluster] else { return }
         let found = observed.first { $0.id == cluster.planeID }
+        let apiName: String? = instance.id == instance.planeID ? nil : instance.id
+        if let found, found.instanceIDs.contains(instance.planeID), found.instanceAPINames[instance.planeID] != apiName
+        {
+            try await plane.setAPIName(apiName, ofInstance: instance.planeID)
+        }
         switch instance.status {
         case .creating, .rebooting, .modifying, .starting, .incompatibleParameters:
             if cluster.status == .failingOver, instance.status.isComingUp, isWriter(instance, cluster) {

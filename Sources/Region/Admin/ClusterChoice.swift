@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Which cluster a command is about.
+/// Which cluster or instance a command is about.
 ///
-/// A cluster keeps its id when the API renames it. An operator may use either name, or both as `ID/API-NAME`.
+/// Each keeps its id when the API renames it. An operator may use either name, or both as `ID/API-NAME`.
 package enum ClusterChoice {
     /// Returns the named cluster, or else the only one, or else `demo`.
     ///
@@ -30,20 +30,41 @@ package enum ClusterChoice {
     package static func match<Cluster>(
         _ name: String, among known: [Cluster], _ id: (Cluster) -> String, apiName: (Cluster) -> String?
     ) throws -> Cluster? {
-        let found = known.filter { cluster in
-            let (first, current) = (id(cluster), apiName(cluster) ?? id(cluster))
+        try match(name, among: known, id, apiName: apiName, noun: "cluster", advice: "use --cluster")
+    }
+
+    /// Returns the id of the instance that has this name, or else the name itself.
+    /// - Parameter apiNames: by id, for those that have another name in the API
+    /// - Throws: if it is one instance's id and another's name in the API
+    package static func instance(_ name: String, among ids: [String], apiNames: [String: String]) throws -> String {
+        try match(name, among: ids, { $0 }, apiName: { apiNames[$0] }, noun: "instance", advice: "use") ?? name
+    }
+
+    /// Like the above, among the instances of these clusters.
+    package static func instance(_ name: String, in clusters: [StatusReport.Cluster]) throws -> String {
+        var apiNames: [String: String] = [:]
+        for cluster in clusters { apiNames.merge(cluster.instanceAPINames ?? [:]) { $1 } }
+        return try instance(name, among: clusters.flatMap { $0.instances ?? [] }, apiNames: apiNames)
+    }
+
+    private static func match<Item>(
+        _ name: String, among known: [Item], _ id: (Item) -> String, apiName: (Item) -> String?, noun: String,
+        advice: String
+    ) throws -> Item? {
+        let found = known.filter { item in
+            let (first, current) = (id(item), apiName(item) ?? id(item))
             return name == first || name == current || name == label(first, apiName: current)
         }
         guard found.count > 1 else { return found.first }
-        let choices = found.map { cluster -> String in
-            let current = apiName(cluster) ?? id(cluster)
-            return "\(label(id(cluster), apiName: current)) for the one now named \(current)"
+        let choices = found.map { item -> String in
+            let current = apiName(item) ?? id(item)
+            return "\(label(id(item), apiName: current)) for the one now named \(current)"
         }
         throw RegionError(
-            "\(name) means more than one cluster since a rename in the API",
-            remedy: "use --cluster \(choices.joined(separator: ", or "))")
+            "\(name) means more than one \(noun) since a rename in the API",
+            remedy: "\(advice) \(choices.joined(separator: ", or "))")
     }
 
-    /// How a cluster is shown to an operator.
+    /// How a cluster or an instance is shown to an operator.
     package static func label(_ id: String, apiName: String?) -> String { apiName.map { "\(id)/\($0)" } ?? id }
 }

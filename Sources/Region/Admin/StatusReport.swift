@@ -89,8 +89,12 @@ package struct StatusReport: Codable, Sendable {
         package var created: String?
         /// Its name in the API; omitted if that is `id`.
         package var apiName: String?
+        /// The names that its instances have in the API, by id, where they differ; omitted if none does.
+        package var instanceAPINames: [String: String]?
 
         package var label: String { ClusterChoice.label(id, apiName: apiName) }
+
+        package func label(ofInstance id: String) -> String { ClusterChoice.label(id, apiName: instanceAPINames?[id]) }
     }
 
     package struct Failover: Codable, Sendable {

@@ -107,7 +107,11 @@ extension Backups {
     /// gets a new volume at each backtrack and upgrade.
     private func lostVolume(_ source: String, at time: UInt64?) throws -> VolumeID? {
         if let volume = VolumeID(text: source) { return volume }
-        let named = try catalog.volumes().filter { try catalog.note(of: $0)?.cluster == source }
+        func isNamed(_ volume: VolumeID) throws -> Bool {
+            guard let note = try catalog.note(of: volume) else { return false }
+            return source == note.cluster || source == ClusterChoice.label(note.cluster, apiName: note.apiName)
+        }
+        let named = try catalog.volumes().filter(isNamed)
             .map { (volume: $0, points: try points(of: $0)) }
             .sorted { $0.points.last?.time ?? 0 < $1.points.last?.time ?? 0 }
         let holding = time.flatMap { time in named.last { $0.points.contains { $0.holds(time: time) } } }

@@ -140,6 +140,8 @@ package struct InstanceRecord: Sendable, Equatable {
     package var instanceClass = ""
     /// Starts at 1 and is unique within the cluster.
     package var number = 1
+    /// Its name in the API, if that is not `id`. Only `setAPIName` stores it.
+    package var apiName: String?
 
     /// Whether this is a valid instance name. It also names the instance's directory, process and certificate, and AWS
     /// clients look it up in lower case.

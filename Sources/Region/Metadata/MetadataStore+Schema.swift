@@ -109,5 +109,6 @@ extension MetadataStore {
         "last volumes": "ALTER TABLE formerVolume ADD COLUMN lastVolume TEXT",
         "unsaved volumes": "ALTER TABLE volume ADD COLUMN unsavedOf TEXT REFERENCES cluster (id) ON DELETE SET NULL",
         "API names": "ALTER TABLE cluster ADD COLUMN apiName TEXT",
+        "API names of instances": "ALTER TABLE instance ADD COLUMN apiName TEXT",
     ]
 }

@@ -344,9 +344,13 @@ package final class MetadataStore: Sendable {
                     settings: try Self.document(row["settings"] as String), host: row["host"], port: row["port"],
                     zone: row["zone"],
                     tier: row["tier"], memoryBytes: row["memoryBytes"], instanceClass: row["class"],
-                    number: row["number"])
+                    number: row["number"], apiName: row["apiName"] as String?)
             }
         }
+    }
+
+    func setAPIName(_ name: String?, instance: String) throws {
+        try execute("UPDATE instance SET apiName = ? WHERE id = ?", [name, instance])
     }
 
     // MARK: - Nodes and protection groups

@@ -19,7 +19,7 @@ package struct ClusterCommand: Codable, Sendable {
         case removeBackups
         /// `backupDays`
         case setBackupDays
-        /// `apiName`
+        /// `apiName`: that of `instance` if there is one, or else the cluster's.
         case setAPIName
         /// `allowed`
         case setAllowed
@@ -74,7 +74,7 @@ package struct ClusterCommand: Codable, Sendable {
 
     package var action: Action
     package var cluster: String?
-    /// The cluster's name in the API. Nil if that is `cluster`.
+    /// A name in the API. Nil if that is the id.
     package var apiName: String?
     package var instance: String?
     package var engine: EngineKind?

@@ -24,7 +24,11 @@ extension Supervisor {
             try setup.metadata.setBackupDays(command.backupDays ?? 1, cluster: try named(command.cluster))
             try setup.saveCopies()
         case .setAPIName:
-            try setup.metadata.setAPIName(command.apiName, cluster: try named(command.cluster))
+            if let instance = command.instance {
+                try setup.metadata.setAPIName(command.apiName, instance: instance)
+            } else {
+                try setup.metadata.setAPIName(command.apiName, cluster: try named(command.cluster))
+            }
             try setup.saveCopies()
         case .setAllowed:
             let id = try named(command.cluster)

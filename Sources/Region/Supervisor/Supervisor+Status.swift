@@ -97,6 +97,8 @@ extension Supervisor {
                 isUp && !isLocked
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
             let hasFormerData: Bool? = try setup.metadata.beforeExchange(record).map { _ in true }
+            var apiNames: [String: String] = [:]
+            for instance in own { apiNames[instance.id] = instance.apiName }
             return StatusReport.Cluster(
                 id: record.id, engine: record.engine.rawValue, status: status, vdl: writer?.driver?.vdl,
                 writer: shown,
@@ -121,7 +123,8 @@ extension Supervisor {
                 activityStream: own.compactMap { $0.settings[ActivityIdentity.setting] }.first
                     .flatMap { ActivityIdentity($0)?.cluster },
                 allowed: record.allowed, machineURLs: machineURLs(of: record), majorVersion: record.majorVersion,
-                upgrade: record.upgrade, created: record.created, apiName: record.apiName)
+                upgrade: record.upgrade, created: record.created, apiName: record.apiName,
+                instanceAPINames: apiNames.isEmpty ? nil : apiNames)
         }
     }
 

@@ -45,7 +45,7 @@ struct BackupCommand: ParsableCommand {
                 ["CLUSTER", "EARLIEST", "LATEST", "SIZE", "VOLUME", ""],
                 report.clusters.map { cluster in
                     let (earliest, latest) = Self.window(of: cluster)
-                    let name = cluster.apiName.map { "\(cluster.cluster) (API: \($0))" } ?? cluster.cluster
+                    let name = ClusterChoice.label(cluster.cluster, apiName: cluster.apiName)
                     return [
                         name, earliest, latest,
                         "\(cluster.bytes >> 20) MB", cluster.volume, Self.remark(cluster, among: report.clusters),

@@ -33,7 +33,8 @@ struct Failover: ParsableCommand {
         var common = self.common
         common.cluster = named ?? common.cluster
         let found = try common.find()
-        var command = ClusterCommand(.failover, cluster: found.id, instance: target)
+        let reader = try target.map { try ClusterChoice.instance($0, in: [found]) }
+        var command = ClusterCommand(.failover, cluster: found.id, instance: reader)
         command.reason = "requested by the operator"
         let began = ContinuousClock.now
         let new = try common.send(command).required(\.instance, "writer")

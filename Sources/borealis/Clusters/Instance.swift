@@ -57,6 +57,10 @@ extension Instance {
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
             }
+            // The API would never adopt the new instance, and commands would refuse the name for both.
+            if case let other = try ClusterChoice.instance(name, in: target.region.clusters()), other != name {
+                throw RegionError("\(name) is the name of \(other) in the API", remedy: "choose another name")
+            }
             var command = ClusterCommand(.ensureInstance, cluster: cluster.id, instance: name)
             command.zone = az
             command.tier = tier
@@ -99,7 +103,7 @@ extension Instance {
         }
 
         private static func freeName(_ cluster: StatusReport.Cluster) -> String {
-            let taken = Set(cluster.instances ?? [])
+            let taken = Set(cluster.instances ?? []).union((cluster.instanceAPINames ?? [:]).values)
             var number = 1
             while taken.contains("\(cluster.id)-\(number)") { number += 1 }
             return "\(cluster.id)-\(number)"
@@ -111,12 +115,13 @@ extension Instance {
             commandName: "remove",
             abstract: "Remove an instance. If it is the writer, the cluster first fails over to a reader.")
 
-        @Argument(help: "The instance's name.") var id: String
+        @Argument(help: ArgumentHelp("The instance's name.", valueName: "id")) var name: String
         @OptionGroup var target: ClusterTarget
 
         func run() throws {
-            func hasIt(_ cluster: StatusReport.Cluster) -> Bool { cluster.instances?.contains(id) == true }
             let clusters = try target.region.clusters()
+            let id = try ClusterChoice.instance(name, in: clusters)
+            func hasIt(_ cluster: StatusReport.Cluster) -> Bool { cluster.instances?.contains(id) == true }
             guard let cluster = clusters.first(where: hasIt) else {
                 throw RegionError("there is no instance \(id)", remedy: "see `borealis status`")
             }

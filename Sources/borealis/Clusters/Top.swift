@@ -70,10 +70,11 @@ struct Top: ParsableCommand {
             }
             return writer.id
         }
-        guard clusters.flatMap(\.members).contains(where: { $0.id == instance && $0.pid != nil }) else {
+        let id = try ClusterChoice.instance(instance, in: clusters)
+        guard clusters.flatMap(\.members).contains(where: { $0.id == id && $0.pid != nil }) else {
             throw RegionError("no instance \(instance) is running", remedy: "see `borealis status`")
         }
-        return instance
+        return id
     }
 
     private func watch(_ id: String) throws -> Load {

@@ -47,12 +47,13 @@ struct Status: ParsableCommand {
         guard report.host == nil else { return showProcesses(report) }
         Terminal.table(
             ["CLUSTER", "ENGINE", "STATUS", "VDL", "EPOCH", "WRITER", "PID", "RESTARTS"],
-            report.clusters.map { cluster in
-                [
+            report.clusters.map { cluster -> [String] in
+                let writer: String? = cluster.writer.map { cluster.label(ofInstance: $0.id) }
+                return [
                     cluster.label, cluster.engine + (cluster.majorVersion.map { "-\($0)" } ?? ""),
                     cluster.status.rawValue,
                     Self.lsn(cluster.vdl), Self.text(cluster.epoch),
-                    cluster.writer?.id ?? "-", Self.text(cluster.writer?.pid), Self.text(cluster.writer?.restarts),
+                    writer ?? "-", Self.text(cluster.writer?.pid), Self.text(cluster.writer?.restarts),
                 ]
             })
         for cluster in report.clusters {
@@ -113,8 +114,8 @@ struct Status: ParsableCommand {
         print()
         var rows: [[String]] = []
         for cluster in report.clusters {
-            if let writer = cluster.writer { rows.append(Self.row(writer, cluster.label, "writer")) }
-            for reader in cluster.readers { rows.append(Self.row(reader, cluster.label, "reader")) }
+            if let writer = cluster.writer { rows.append(Self.row(writer, cluster, "writer")) }
+            for reader in cluster.readers { rows.append(Self.row(reader, cluster, "reader")) }
         }
         Terminal.table(
             ["INSTANCE", "CLUSTER", "ROLE", "STATE", "AZ", "TIER", "LAG", "ADDRESS", "PID", ""], rows)
@@ -125,10 +126,13 @@ struct Status: ParsableCommand {
         }
     }
 
-    private static func row(_ instance: StatusReport.Instance, _ cluster: String, _ role: String) -> [String] {
+    private static func row(_ instance: StatusReport.Instance, _ cluster: StatusReport.Cluster, _ role: String)
+        -> [String]
+    {
         let lag = instance.lagMs.map { "\($0) ms" } ?? "-"
+        let name = cluster.label(ofInstance: instance.id)
         return [
-            instance.id, cluster, role, instance.state?.rawValue ?? "-", instance.az ?? "-", text(instance.tier), lag,
+            name, cluster.label, role, instance.state?.rawValue ?? "-", instance.az ?? "-", text(instance.tier), lag,
             instance.host ?? "-", text(instance.pid), instance.reason ?? "",
         ]
     }

@@ -43,6 +43,7 @@ struct LocalDataPlane: DataPlane {
                     isListening: endpoint.isListening, isPending: endpoint.isPending)
             }
             observed.apiName = cluster.apiName
+            observed.instanceAPINames = cluster.instanceAPINames ?? [:]
             observed.backupDays = cluster.backupDays
             observed.backupDamage = cluster.backupDamage
             observed.volume = cluster.volume
@@ -172,6 +173,12 @@ struct LocalDataPlane: DataPlane {
 
     func setAPIName(_ name: String?, of cluster: String) async throws {
         var command = ClusterCommand(.setAPIName, cluster: cluster)
+        command.apiName = name
+        try await perform(command)
+    }
+
+    func setAPIName(_ name: String?, ofInstance id: String) async throws {
+        var command = ClusterCommand(.setAPIName, instance: id)
         command.apiName = name
         try await perform(command)
     }
