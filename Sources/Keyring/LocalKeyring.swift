@@ -70,6 +70,17 @@ package final class LocalKeyring: KeyProvider {
         }
     }
 
+    /// The secrets whose master key is neither in memory nor in the file. `unwrap` would read the file for each.
+    package func lackingMasterKeys(among wrapped: [WrappedKey]) -> Set<WrappedKey> {
+        func lacks(_ known: MasterKeys, _ key: WrappedKey) -> Bool {
+            (try? known.material(of: key.masterKey, version: key.version)) == nil
+        }
+        let own = keys.withLock { $0 }
+        let lacking = wrapped.filter { lacks(own, $0) }
+        guard !lacking.isEmpty, let stored = try? Self.load(path) else { return Set(lacking) }
+        return Set(lacking.filter { lacks(stored, $0) })
+    }
+
     /// Whether this key ring can open everything that `other` can.
     package func hasAll(of other: LocalKeyring) -> Bool {
         let theirs = other.keys.withLock { $0 }

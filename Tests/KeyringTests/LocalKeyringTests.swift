@@ -64,6 +64,19 @@ import Testing
         #expect(try storage.unwrap(sealed, context: "volume") == other)
     }
 
+    @Test func `a master key is lacking only if the file lacks it too`() throws {
+        defer { clean() }
+        let keyring = try LocalKeyring(path: path, create: true)
+        let (_, known) = try keyring.createDataKey(context: "volume")
+        let other = try LocalKeyring(path: path, create: false)
+        _ = try other.rotate()
+        let (_, newer) = try other.createDataKey(context: "volume")
+        let foreign = try Self.wrapped("mk-0123456789abcdef", Self.sealed)
+        #expect(keyring.lackingMasterKeys(among: [known, newer, foreign]) == [foreign])
+        clean()
+        #expect(keyring.lackingMasterKeys(among: [known, newer, foreign]) == [newer, foreign])
+    }
+
     /// Another process's rotation simulates one that reached the file although this process saw it fail.
     @Test func `no two master keys have the same version, and none is lost`() throws {
         defer { clean() }

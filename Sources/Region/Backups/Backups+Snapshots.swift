@@ -151,8 +151,10 @@ extension Backups {
     /// The names of the snapshots that are of unknown volumes, and that this region's key ring cannot open.
     func foreign(among snapshots: [Snapshot]) throws -> Set<String> {
         let known = Set(try setup.metadata.volumes().map(\.id))
+        let lacking = setup.keyring.lackingMasterKeys(among: snapshots.map(\.cluster.dataKey))
         let found = snapshots.filter { snapshot in
             guard let volume = VolumeID(text: snapshot.volume), !known.contains(volume) else { return false }
+            if lacking.contains(snapshot.cluster.dataKey) { return true }
             return (try? snapshot.cluster.plainDataKey(of: volume, setup.keyring)) == nil
         }
         return Set(found.map(\.name))
