@@ -286,7 +286,9 @@ def test_older_metadata_replaces_no_newer_copy(make_region, hosts_first):
     for zone in "bc":
         machines.start(zone)
     until("the supervisor has given up", lambda: not region.supervisor())
-    assert "has newer metadata" in region.command("up", "--detach", "--timeout", 20, check=False).stderr
+    refusal = region.command("up", "--detach", "--timeout", 20, check=False).stderr
+    assert "has newer metadata" in refusal
+    assert "control.sqlite" in refusal, "an older state of the API would replace the hosts' copies"
     assert {zone: revision(machines.by_zone[zone]) for zone in "bc"} == before
 
     zone = max("bc", key=lambda zone: int(before[zone][0]))

@@ -126,9 +126,10 @@ extension RegionError {
         return RegionError(
             "the host of zone \(host.zone) has newer metadata than this machine",
             remedy:
-                "run `borealis down`; here, move metadata.sqlite, storage/*/metadata.sqlite and keys/keyring.json out "
-                + "of the data directory and keep them; then copy that host's storage/\(role)/metadata.sqlite and "
-                + "keys/keyring.json to metadata.sqlite and keys/keyring.json. This gives up the clusters, backtracks "
-                + "and keys that the host lacks, so take snapshots first if the region is running")
+                "run `borealis down`; here, move metadata.sqlite, control.sqlite*, storage/*/*.sqlite, keys and "
+                + "topics.json out of the data directory and keep them; then copy that host's "
+                + "storage/\(role)/*.sqlite, keys and topics.json, if any, into the data directory. This gives up the "
+                + "clusters, backtracks, keys and API changes that the host lacks, so take snapshots first if the "
+                + "region is running")
     }
 }
