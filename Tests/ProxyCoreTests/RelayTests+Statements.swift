@@ -355,6 +355,25 @@ extension RelayTests {
         return bytes
     }
 
+    /// The description gives the name a variant with explicit types, after the DEALLOCATE has been sent.
+    @Test func `a DEALLOCATE behind a Describe makes the backend forget the statement that it named`() throws {
+        let harness = Harness()
+        let (client, backend, text) = (harness.client(), harness.backend(), "DELETE FROM t WHERE n = $1")
+        #expect(try run(prepare("a", text), of: client, on: backend, messages("1Z"), harness) == "PS")
+        var request = ByteBuffer()
+        request.writePostgresMessage(FrontendMessage.describe) { $0.writePostgresString("Sa") }
+        request.writePostgresEmpty(FrontendMessage.sync)
+        request.writeImmutableBuffer(query("DEALLOCATE a"))
+        var answer = ByteBuffer()
+        answer.writePostgresMessage(BackendMessage.parameterDescription) {
+            $0.writeInteger(UInt16(1))
+            $0.writeInteger(UInt32(23))
+        }
+        answer.writeImmutableBuffer(messages("nZCZ"))
+        #expect(try run(request, of: client, on: backend, answer, harness) == "DSQ")
+        #expect(try run(prepare("b", text), of: harness.client(), on: backend, messages("1Z"), harness) == "PS")
+    }
+
     @Test(arguments: ["", "mine"], [false, true])
     func `a described statement runs on another backend only once its columns prove the same`(
         name: String, hasChanged: Bool

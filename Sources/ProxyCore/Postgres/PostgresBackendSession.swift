@@ -137,7 +137,9 @@ public final class PostgresBackendSession {
         prepared[statement.id] = Preparation(lastUse: useCounter)
     }
 
-    func forget(_ statement: SharedStatement) { prepared[statement.id] = nil }
+    func forget(_ statement: SharedStatement) { forget(id: statement.id) }
+
+    func forget(id: UInt64) { prepared[id] = nil }
 
     func forgetPrepared() { prepared.removeAll() }
 

@@ -52,7 +52,7 @@ extension PostgresClientSession {
         case .discardOther: break
         case .prepare, .execute: break
         case .deallocate(let name, _):
-            if let statement = statements.find(name) { backend.forget(statement) }
+            if let id = effect.deallocatedID ?? statements.find(name)?.id { backend.forget(id: id) }
             statements.remove(Array(name.utf8))
         case .deallocateAll:
             statements.removeAll()

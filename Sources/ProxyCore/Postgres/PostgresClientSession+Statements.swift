@@ -26,8 +26,11 @@ extension PostgresClientSession {
             switch effect.kind {
             case .execute(let name, let range), .deallocate(let name, let range):
                 guard let known = find(name) else { continue }
-                if case .deallocate = effect.kind { deallocated.insert(name) }
                 let statement = current(known, Array(name.utf8))
+                if case .deallocate = effect.kind {
+                    deallocated.insert(name)
+                    detail.effects[offset].deallocatedID = statement.id
+                }
                 ensure(statement, &turn, backend, inBatch: inBatch)
                 renaming.rename(name.utf8, at: range, to: statement.serverName)
                 if case .execute = effect.kind, let body = statement.effects.single {

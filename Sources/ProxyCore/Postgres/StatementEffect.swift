@@ -51,6 +51,8 @@ public struct StatementEffect: Equatable, Sendable {
     public var fingerprint = ""
     /// A database that may have to be free of sessions for the statement to succeed.
     public var vacates: String?
+    /// The shared statement that a DEALLOCATE was sent for. The client's name may mean another by the time it ends.
+    var deallocatedID: UInt64?
 
     public init(_ kind: Kind, pins: PinReasons = [], needsAudit: Bool = false, changesParsing: Bool = false) {
         self.kind = kind
