@@ -355,3 +355,34 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
         bank.check()
     region.wait_caught_up()
     assert json.loads(region.command("volume", "verify", "--json").stdout.splitlines()[-1])["isSound"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("crashes", [False, True])
+def test_three_nodes_lose_their_layers_but_not_the_journal(make_region, seed, crashes):
+    """No node of `compact` can start empty, because all share one journal."""
+    region = make_region(layout="compact", arguments=["--no-api", "--group-bytes", "8M"])
+    region.up(*SETTINGS)
+    lost = ["a1", "a2", "b1"]
+    with transfers(region, seed) as bank:
+        # A backup makes every node cut layers.
+        region.command("backup", "create", "layered")
+        bank.wait_for_commits(50)
+        for node in lost:
+            lose(region, node)
+        if crashes:
+            region.crash()
+            region.command("up", "--detach", "--no-api", "--timeout", 3, check=False)
+        else:
+            region.command("fault", "heal", check=False)
+        region.wait_nodes("failed", lost)
+        region.wait_nodes("up", ["b2", "c1", "c2"])
+        assert "replace a1 first" in region.command("volume", "replace", "c1", check=False).stderr
+        for node in lost:
+            region.command("volume", "replace", node)
+        until("the old nodes are gone", lambda: node_names(region) == ["a3", "a4", "b2", "b3", "c1", "c2"])
+        bank.wait_for_commits(10)
+        bank.pause()
+        bank.check()
+    region.wait_caught_up()
+    assert json.loads(region.command("volume", "verify", "--json").stdout.splitlines()[-1])["isSound"]

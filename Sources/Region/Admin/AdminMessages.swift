@@ -37,6 +37,8 @@ package struct AdminRequest: Codable, Sendable {
         case replaceNode
         /// A process: forgets the node that `node` names.
         case removeNode
+        /// A process: brings back the failed node that `node` names, and copies its lost layers from its peers.
+        case refillNode
         /// Supervisor: runs the control plane's command for a cluster or an instance (`cluster`).
         case cluster
         /// A process: adds a volume's key and, if an instance is given, runs it on the volume (`adoption`).

@@ -173,6 +173,11 @@ package final class RoleProcess: Sendable {
         case .replaceNode, .removeNode:
             guard let command = request.node else { throw Self.unclear }
             try changeNodes(request.command, command)
+        case .refillNode:
+            guard let command = request.node, let host else { throw Self.unclear }
+            guard host.refill(try RoleConfiguration.node(command.node)) else {
+                throw RegionError("\(command.node) stays offline", remedy: "see `borealis status`")
+            }
         case .adopt:
             guard let adoption = request.adoption else { throw Self.unclear }
             try adopt(adoption)

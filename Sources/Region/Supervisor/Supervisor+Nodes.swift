@@ -137,15 +137,15 @@ extension Supervisor {
                 // its fourth copy from the successor of an absent node.
                 let stuck = groups.filter { $0.group == .namespace && (!$0.hasVacancy || $0.members.contains(node)) }
                 guard let last = stuck.first else { return wasNeeded }
-                let otherwise =
-                    last.hasVacancy
-                    ? "first start or replace a node that was down when the volume was created"
-                    : "bring a failed node's disk back; or, only in the zones layout and if both nodes of a zone have "
-                        + "failed, start that zone with an empty directory, keep the old one, "
-                        + "and replace its nodes first"
-                throw RegionError(
-                    "only three copies of \(last.volume) are left, and \(node) cannot be the fourth",
-                    remedy: last.empty.first.map { "replace \($0) first" } ?? otherwise)
+                let trouble = "only three copies of \(last.volume) are left"
+                guard last.empty.isEmpty, !last.hasVacancy, last.failed.contains(node), !isEnding,
+                    emit(.progress("\(trouble): refilling \(node) from them")), try refill(node)
+                else {
+                    throw RegionError(
+                        "\(trouble), and \(node) cannot be the fourth", remedy: Self.remedy(for: last, tried: node))
+                }
+                wasNeeded = true
+                continue
             }
             let trouble = "only three copies of \(own.volume) are left"
             guard !isEnding, emit(.progress("\(trouble): rebuilding \(node) under its old name")) else {
@@ -155,6 +155,26 @@ extension Supervisor {
             wasNeeded = true
             sleep(1)
         }
+    }
+
+    /// For a node that has lost its layers but not its journal. Returns whether it is back.
+    private func refill(_ node: NodeID) throws -> Bool {
+        guard let record = try setup.metadata.nodes().first(where: { $0.id == node }) else { return false }
+        let request = AdminRequest(.refillNode, node: NodeCommand(node: "\(node)"))
+        do {
+            // The node replays its journal first.
+            _ = try client(ofRole: record.role).send(request, timeoutSeconds: 300)
+            return true
+        } catch is RemoteError { return false }
+    }
+
+    private static func remedy(for last: VolumeReader.LastCopies, tried node: NodeID) -> String {
+        if let empty = last.empty.first { return "replace \(empty) first" }
+        if last.hasVacancy { return "first start or replace a node that was down when the volume was created" }
+        if let failed = last.failed.first, !last.failed.contains(node) { return "replace \(failed) first" }
+        return "bring a failed node's disk back, or put an empty directory on a working disk in place of its own; "
+            + "or, only in the zones layout and if both nodes of a zone have failed, start that zone with an empty "
+            + "directory, keep the old one, and replace its nodes first"
     }
 
     /// Reverses the current replacement: the old node rejoins to replace the new one.

@@ -66,7 +66,8 @@ extension Supervisor {
             guard let command = request.node else { throw Self.unclear }
             let (note, node) = try replace(command, emit: emit)
             (reply.note, reply.node) = (note, node)
-        case .instances, .adopt, .release, .watch, .mark, .settle, .users, .removeVolume, .removeNode, .host:
+        case .instances, .adopt, .release, .watch, .mark, .settle, .users, .removeVolume, .removeNode, .refillNode,
+            .host:
             throw Self.unclear
         }
         return reply

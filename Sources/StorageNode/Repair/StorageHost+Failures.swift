@@ -6,7 +6,7 @@ internal import Locks
 internal import Logging
 internal import SegmentCore
 internal import Synchronization
-internal import VolumeModel
+package import VolumeModel
 
 /// A node whose disk is full or failing is taken out, so that the others go on without it; it comes back by itself.
 ///
@@ -75,7 +75,8 @@ extension StorageHost {
     /// Whether the node's directory holds what it should, and has room for some layers.
     private func isUsable(_ node: NodeID) -> Bool {
         let (directory, disk) = (nodeDirectory(node), disk(of: node))
-        if let failure = state.withLock({ $0.failed[node] }), let id = failure.segment, !isRemoved(id.volume),
+        let failure: StorageFailure? = state.withLock { $0.refillable.contains(node) ? nil : $0.failed[node] }
+        if let failure, let id = failure.segment, !isRemoved(id.volume),
             !LayerStore.hasValidManifest(of: id, in: failure.path, on: disk, reaching: failure.floor)
         {
             return false
@@ -88,17 +89,40 @@ extension StorageHost {
 
     /// Takes out nodes whose layers end earlier than their journal says, which means that files were removed. They are
     /// not copied back from a peer, because an unmounted disk looks the same. Such a node waits for its files or must
-    /// be replaced.
+    /// be replaced, unless `refill` was called for it.
     func checkLayers() {
         let lacking = state.withLock { $0.segments.values.filter(\.lacksLayers).map { ($0, $0.machine.floor.lsn) } }
         for (segment, floor) in lacking.sorted(by: { $0.0.id < $1.0.id }) {
             let id = segment.id
+            let isRefilled = state.withLock { state -> Bool in
+                guard state.refillable.contains(id.node) else { return false }
+                if state.unrepaired.insert(id).inserted { state.damaged[id.node, default: 0] += 1 }
+                return true
+            }
+            if isRefilled { continue }
             let path = segmentDirectory(id, nodeDirectory(id.node))
             // The empty store that was just created must not be mistaken for the original.
             if segment.layers.statistics.layers == 0 { disk(of: id.node).removeTree(path) }
             state.withLock { state in
                 if !state.isOut(id.node) { takeOut(id.node, .lostLayers(of: id, in: path, upTo: floor), in: &state) }
             }
+        }
+    }
+
+    /// Brings a failed node back without its layers, which are then repaired like damaged ones. The journal still has
+    /// its promises and its newest parts, so it counts toward quorums at once.
+    ///
+    /// - Returns: whether the node is online, which takes a directory that works
+    package func refill(_ node: NodeID) -> Bool {
+        let isFailed = state.withLock { state -> Bool in
+            state.refillable.insert(node)
+            return state.failed[node] != nil
+        }
+        if isFailed { bringBack(node) }
+        return state.withLock { state -> Bool in
+            if state.nodes.contains(node), state.hears(node) { return true }
+            state.refillable.remove(node)
+            return false
         }
     }
 

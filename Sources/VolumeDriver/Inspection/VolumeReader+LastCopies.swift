@@ -20,6 +20,8 @@ extension VolumeReader {
         package var members: [NodeID]
         /// The members without a copy that are running on an empty disk.
         package var empty: [NodeID]
+        /// The members that are offline because of their disks.
+        package var failed: [NodeID]
         /// Whether the three copies have the same SCL, as far as gossip can bring that about.
         package var agree: Bool
 
@@ -46,6 +48,7 @@ extension VolumeReader {
                 else { return nil }
                 return LastCopies(
                     volume: volume, group: GroupID(newest.group), members: members, empty: empty,
+                    failed: lost.filter { failed.contains($0) },
                     agree: Self.agree(copies.filter { members.contains($0.node) }.map(\.segment)))
             }
         }

@@ -90,6 +90,30 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a node that lost its layers is refilled on request, and keeps its promise`() throws {
+        try F.run { fixture in
+            let (host, files) = (fixture.host, FileManager.default)
+            for node in F.both { fixture.install(F.both, on: node) }
+            let end = try fixture.append(3, after: .zero, to: F.both)
+            try fixture.wait { host.bytesHeld == 0 }
+            fixture.tell(F.a1, .claim(VolumeEpoch(7), claimant: 1))
+            try host.inject(.killNode(F.a1))
+            let directory = "\(fixture.directory)/\(F.a1)"
+            try files.removeItem(atPath: directory)
+            try host.inject(.startNode(F.a1))
+            #expect(host.status()[0].state == .failed)
+
+            try files.removeItem(atPath: directory)
+            try Data().write(to: URL(fileURLWithPath: directory))
+            #expect(!host.refill(F.a1), "its directory is unusable")
+            try files.removeItem(atPath: directory)
+            #expect(host.refill(F.a1))
+            #expect(fixture.segment(of: F.a1)?.promised == 7)
+            try fixture.wait { host.status()[0].repaired > 0 }
+            #expect(fixture.segment(of: F.a1)?.layered == end.value)
+        }
+    }
+
     /// a1:      | promises | is out ..... | is refused | ............. | rejoins |
     /// journal: | is filled by a2 | cannot create a file | recovers |
     ///
