@@ -263,6 +263,22 @@ def test_unreadable_control_state_holds_up_no_metadata(make_region):
 
 
 @pytest.mark.long
+def test_the_control_state_is_restored_with_the_metadata(make_region):
+    """An empty state would replace the hosts' copies."""
+    region = Machines(make_region, "--take-over-after", "0").region
+    wait_all(region, 1)
+    region.aws().create_db_cluster_parameter_group(
+        DBClusterParameterGroupName="kept", DBParameterGroupFamily="aurora-postgresql15", Description="through the loss")
+    copy = region.directory / "storage/storage-a/control.sqlite"
+    until("the API's state has a copy", lambda: copy.exists() and b"through the loss" in copy.read_bytes())
+    region.down()
+    for database in region.directory.glob("*.sqlite*"):
+        database.unlink()
+    region.up()
+    until("the API has its state", lambda: "kept" in parameter_groups(region))
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("hosts_first", [True, False])
 def test_older_metadata_replaces_no_newer_copy(make_region, hosts_first):
     """The supervisor's metadata is lost, and its own copy lacks a cluster."""

@@ -98,7 +98,7 @@ struct Election: Sendable {
     ///
     /// The former supervisor's machine is expected to come back as a host: see `Retirement`.
     func complete(_ term: Term, logger: Logger) throws {
-        _ = try copies.restore(hasControlState: true)
+        _ = try copies.restore(replacesControlState: true)
         let metadata = try MetadataStore(path: directory.metadata)
         let known = Set(try metadata.hosts().map(\.zone))
         try metadata.replace(hosts: others)

@@ -189,15 +189,15 @@ package final class MetadataCopies: Sendable {
                 + "\(directory.path)/\(Self.place(of: "*"))")
     }
 
-    /// Restores missing metadata from the newest copy.
+    /// Restores missing metadata from the newest copy, and the control plane's state if that is missing too.
     ///
-    /// - Parameter hasControlState: whether to restore the control plane's state too
+    /// - Parameter replacesControlState: whether to restore the control plane's state even if there is one
     /// - Returns: the copy's path, or nil if the directory was never used
     /// - Throws: if storage nodes have data but no copy is readable: a new region must not be created over them
-    func restore(hasControlState: Bool = false) throws -> String? {
+    func restore(replacesControlState: Bool = false) throws -> String? {
         if let best = newest() {
             let control = "\((best.path as NSString).deletingLastPathComponent)/\(Self.controlName)"
-            if hasControlState, !PrivateFile.isAbsent(control) {
+            if replacesControlState || PrivateFile.isAbsent(directory.controlStore), !PrivateFile.isAbsent(control) {
                 try Self.put(.reading(control), in: directory.controlStore)
             }
             try Self.put(MetadataStore(path: best.path, isReadOnly: true).database, in: directory.metadata)
