@@ -4,6 +4,7 @@ import concurrent.futures, contextlib, threading, time
 
 import pymysql
 import pytest
+from pymysql.constants.CLIENT import FOUND_ROWS, IGNORE_SPACE
 
 from mariadb_cluster import IS_MYSQL, sequence
 from proxied import once, until
@@ -226,3 +227,31 @@ def test_two_proxies_forward_kills(maria_peers):
     with pytest.raises(pymysql.err.OperationalError) as info:
         run(c, SLOW)
     assert info.value.args[0] == 1317
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("pinned, flag", [(2, FOUND_ROWS), (3, FOUND_ROWS), (3, IGNORE_SPACE), (3, 0)])
+def test_busy_clients_do_not_starve_those_with_other_flags(maria, pinned, flag):
+    """Clients with different flags, like those on different threads, share the pool's limit but not its backends."""
+    done, served = threading.Event(), []
+
+    def work():
+        with maria.connect() as c:
+            while not done.is_set():
+                served.append(one(c, "SELECT SLEEP(0.01)"))
+
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(6) as threads:
+        for n in range(pinned):
+            assert one(stack.enter_context(maria.connect(client_flag=flag)), f"SELECT GET_LOCK('starve{n}', 0)") == 1
+        workers = [threads.submit(work) for _ in range(6)]
+        try:
+            for _ in range(5):
+                served.clear()
+                assert until(lambda: len(served) > 12, 10)
+                with maria.connect(client_flag=FOUND_ROWS) as c:
+                    assert one(c, "SELECT 1") == 1
+        finally:
+            done.set()
+        for worker in workers:
+            worker.result()
+    assert maria.no_pins()

@@ -208,7 +208,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func place(on target: ProxyConfiguration.Address) -> ConnectionBudget.Place {
         ConnectionBudget.Place(
             pool: budgetKey, target: "\(target)", part: ObjectIdentifier(self),
-            partHas: connections.count)
+            partHas: connections.values.count { $0.client?.isPinned != true })
     }
 
     private func giveBackPlace(_ connection: Backend) { group.shared.budget.giveBack(place(on: connection.target)) }

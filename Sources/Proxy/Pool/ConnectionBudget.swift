@@ -14,7 +14,8 @@ final class ConnectionBudget: Sendable {
         /// The name shared by the pools of all loops for one user and database.
         var pool: String
         var target: String
-        /// The requesting part of the pool, and how many connections it has.
+        /// The requesting part of the pool, and how many connections it has for waiting clients: pinned ones do not
+        /// count, as they may never come back.
         var part: ObjectIdentifier
         var partHas: Int
     }
@@ -49,9 +50,9 @@ final class ConnectionBudget: Sendable {
     private struct State {
         var used: [String: Int] = [:]
         var targets: [String: Target] = [:]
-        /// For each pool, the parts blocked by the pool's own limit, with their connection counts and last request
-        /// times.
-        var cramped: [String: [ObjectIdentifier: (has: Int, said: Int64)]] = [:]
+        /// For each pool, the parts blocked by the pool's own limit, with their connection counts and the times of
+        /// their first and last requests.
+        var cramped: [String: [ObjectIdentifier: (has: Int, since: Int64, said: Int64)]] = [:]
 
         /// The lowest connection count among the pool's other parts that want more.
         func poorest(beside place: Place, _ now: Int64) -> Int? {
@@ -72,10 +73,17 @@ final class ConnectionBudget: Sendable {
 
     func take(_ place: Place, poolMost: Int, targetMost: Int, now: Int64) -> Bool {
         state.withLock { state in
-            // The last slot is reserved for a waiting part with fewer connections.
-            let reserved = state.poorest(beside: place, now) ?? .max < place.partHas ? 1 : 0
+            // The last slot is reserved for a waiting part with fewer connections, or with as many and a longer wait.
+            let waiting = state.cramped[place.pool, default: [:]].filter {
+                now - $0.value.said < Self.requestNanoseconds
+            }
+            let since = waiting[place.part]?.since ?? now
+            let isReserved = waiting.contains { part, other in
+                part != place.part && (other.has, other.since) < (place.partHas, since)
+            }
+            let reserved = isReserved ? 1 : 0
             guard state.used[place.pool, default: 0] + reserved < poolMost else {
-                state.cramped[place.pool, default: [:]][place.part] = (place.partHas, now)
+                state.cramped[place.pool, default: [:]][place.part] = (place.partHas, since, now)
                 starves.store(true, ordering: .relaxed)
                 return false
             }
