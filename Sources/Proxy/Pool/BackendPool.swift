@@ -27,6 +27,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var retryAt: Int64 = 0
     private var failures = 0
     private let budgetKey: String
+    /// How many connections were pinned at the last tick. Counting them on each release would take too long.
+    private var pinned = 0
     /// Connections opened before this time are closed on release.
     private var renewedAt: Int64 = 0
     /// The number of clients that use this pool, plus the pools that use it as their `readers`.
@@ -208,7 +210,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func place(on target: ProxyConfiguration.Address) -> ConnectionBudget.Place {
         ConnectionBudget.Place(
             pool: budgetKey, target: "\(target)", part: ObjectIdentifier(self),
-            partHas: connections.values.count { $0.client?.isPinned != true })
+            partHas: max(0, connections.count - pinned))
     }
 
     private func giveBackPlace(_ connection: Backend) { group.shared.budget.giveBack(place(on: connection.target)) }
@@ -420,6 +422,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     // MARK: Periodic work
 
     func tick(_ now: Int64) {
+        pinned = connections.values.count { $0.client?.isPinned == true }
         if machine.waiting > 0 {
             for id in machine.expire(now: now) {
                 guard let entry = waiters.removeValue(forKey: id) else { continue }
