@@ -4,7 +4,7 @@
 OUT ?= ../out/shim
 CC := $(shell command -v clang || { test -x /opt/swift/usr/bin/clang && echo /opt/swift/usr/bin/clang; } || echo cc)
 FLAGS = -std=c11 -O2 -g -Wall -Wextra -Werror -fstack-protector-strong -U_FORTIFY_SOURCE -D_GNU_SOURCE -I. -I../Sources/CBorealis/include
-SOURCES = real.c start.c paths.c table.c ring.c locks.c absent.c fetch.c descriptors.c open.c temporary.c diff.c read.c write.c size.c copy.c sync.c namespace.c stream.c archive.c vital.c refused.c watch.c receive.c follow.c accept.c program.c account.c
+SOURCES = real.c start.c paths.c table.c ring.c locks.c absent.c fetch.c descriptors.c open.c temporary.c diff.c read.c write.c size.c copy.c sync.c namespace.c stream.c archive.c vital.c refused.c watch.c receive.c follow.c accept.c program.c account.c orphans.c
 HEADERS = shim.h exports.h intercept.def $(wildcard ../Sources/CBorealis/include/*.h) Makefile
 LIBRARY = $(OUT)/libborealis_shim.so
 PLUGIN = $(OUT)/borealis_login.so

@@ -2,6 +2,7 @@
 """Real faults on real processes, under load, in both layouts: work either continues or is reported as waiting, and
 nothing is lost."""
 
+import contextlib
 import json
 import re
 import signal
@@ -13,7 +14,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
-from harness.region import free_port, kill, until
+from harness.region import free_port, is_alive, kill, until
 
 NODES = ["a1", "a2", "b1", "b2", "c1", "c2"]
 
@@ -310,6 +311,30 @@ def test_many_groups_share_the_memory_for_the_log(make_region, layout):
         assert connection.execute("SELECT count(DISTINCT body) FROM part_11").fetchone() == (4000,)
     assert region.cluster()["driver"]["groups"] > 4
     region.wait_caught_up()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_sessions_that_wait_to_commit_end_with_the_region(make_region, layout):
+    """One holds the WAL lock and aborts on EIO. The others wait for that lock, where they ignore the postmaster."""
+    region = make_region(layout=layout)
+    region.up("--no-api")
+    with contextlib.ExitStack() as stack:
+        watcher, *sessions = [stack.enter_context(contextlib.closing(region.connect())) for _ in range(4)]
+        watcher.execute("CREATE TABLE t (n int)")
+        for session in sessions:
+            session.execute("INSERT INTO t VALUES (0)")
+        pids = [session.info.backend_pid for session in sessions]
+        waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'LWLock' AND pid = ANY(%s)"
+        watcher.execute(waiting, [pids])
+        stack.callback(lambda: [kill(pid) for pid in pids if region.is_cwd_of(pid)])
+        kill(region.process(region.driver_role), signal.SIGSTOP)
+        for session in sessions:
+            session.pgconn.send_query(b"INSERT INTO t VALUES (1)")
+        until("two sessions wait for a lock", lambda: watcher.execute(waiting, [pids]).fetchone()[0] >= 2)
+        kill(region.supervisor())
+        until("the backends have exited", lambda: not any(map(is_alive, pids)), 20)
+    region.up("--no-api")
 
 
 @pytest.mark.long
