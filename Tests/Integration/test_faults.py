@@ -3,7 +3,9 @@
 nothing is lost."""
 
 import contextlib
+import fcntl
 import json
+import os
 import re
 import signal
 import subprocess
@@ -335,6 +337,26 @@ def test_sessions_that_wait_to_commit_end_with_the_region(make_region, layout):
         kill(region.supervisor())
         until("the backends have exited", lambda: not any(map(is_alive, pids)), 20)
     region.up("--no-api")
+
+
+@pytest.mark.long
+def test_a_region_stops_while_nobody_reads_its_output(make_region):
+    region = make_region()
+    region.up("--no-api")
+    region.down()
+    reader, writer = os.pipe()
+    os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+    line = [region.program, "up", "--no-api", "--data", region.directory]
+    with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=writer) as up:
+        try:
+            region.wait_available()
+            engine = region.writer_pid()
+            up.terminate()
+            until("the engine has exited", lambda: not is_alive(engine), 30)
+        finally:
+            os.close(reader)
+            os.close(writer)
+            up.kill()
 
 
 @pytest.mark.long

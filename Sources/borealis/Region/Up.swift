@@ -90,7 +90,8 @@ struct Up: ParsableCommand {
         let superseded = supervisor.superseded
         if !background {
             let scope = supervisor.leavesRegionRunning ? " this machine only" : ""
-            Terminal.note("shutting down\(scope); ^C again to kill it")
+            // A paused terminal or a full pipe must not hold up the shutdown.
+            DiskQueue().run { Terminal.note("shutting down\(scope); ^C again to kill it") }
         }
         startThread("signals") {
             // When the terminal closes, the shell and the kernel each send a SIGHUP.
