@@ -61,6 +61,8 @@ enum Program {
 
     static func main() {
         openStandardStreams()
+        // If this is inherited as ignored, Linux reaps children by itself and their exit codes are lost.
+        signal(SIGCHLD, SIG_DFL)
         nameProcess()
         changeLimit(RLIMIT_NOFILE, to: filesMax)
         changeLimit(RLIMIT_CORE, to: noCoreDump)

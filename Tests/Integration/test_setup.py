@@ -93,6 +93,19 @@ def test_engines_can_pass_through_new_parents_under_a_strict_umask(make_region):
     assert region.directory.parent.stat().st_mode & 0o111 == 0o111
 
 
+@pytest.mark.long
+def test_a_parent_that_ignores_its_children_does_not_hide_how_programs_end(make_region):
+    region = make_region()
+    line = ["env", "--ignore-signal=CHLD", region.program, "up", "--no-api", "--port", str(region.port)]
+    with subprocess.Popen([*line, "--data", region.directory], stdout=subprocess.DEVNULL) as up:
+        try:
+            until("the region answers, or has failed", lambda: up.poll() is not None or region.status())
+            assert up.poll() is None
+            region.wait_available()
+        finally:
+            up.terminate()
+
+
 @pytest.mark.parametrize("name", ["my data", "a:b", "build#12", "a,b"])
 def test_a_path_that_engines_would_truncate(make_region, name):
     region = Region(make_region().directory / name)
