@@ -37,7 +37,7 @@ $(OUT)/unit: tests/unit.c diff.c paths.c $(HEADERS)
 $(OUT)/mirror: tests/mirror.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/mirror.c -lpthread
 $(OUT)/calls: $(CALLS) tests/calls.h tests/must.h $(HEADERS)
-	$(CC) $(FLAGS) -o $@ $(CALLS) -lpthread
+	$(CC) $(FLAGS) -o $@ $(CALLS) -lpthread -ldl
 $(OUT)/requests: tests/requests.c tests/must.h $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/requests.c -lpthread
 $(OUT)/bench: tests/bench.c $(HEADERS)

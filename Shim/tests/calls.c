@@ -3,6 +3,7 @@
 // Exercises every kind of call under the shim, in an empty root (the current directory). `mirror` checks the result.
 // The checks on absent blocks and on clients' sockets are in calls_absent.c and calls_sockets.c.
 #include <dirent.h>
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <linux/fs.h>
@@ -19,6 +20,16 @@
 #include "calls.h"
 
 static char page[8192], other[1 << 20];
+
+// The shim exports these calls of libaio and liburing, so neither library is needed.
+static void check_native_io_is_refused(void) {
+    int (*setup)(int, void *) = dlsym(RTLD_DEFAULT, "io_setup");
+    int (*init)(unsigned, void *, unsigned) = dlsym(RTLD_DEFAULT, "io_uring_queue_init");
+    int (*init_params)(unsigned, void *, void *) = dlsym(RTLD_DEFAULT, "io_uring_queue_init_params");
+    MUST(setup && setup(1, page) == -ENOSYS);
+    MUST(init && init(1, page, 0) == -ENOSYS);
+    MUST(init_params && init_params(1, page, other) == -ENOSYS);
+}
 
 static void *append_many(void *path) {
     int fd = open(path, O_WRONLY | O_APPEND);
@@ -238,6 +249,7 @@ int main(int count, char **arguments) {
     int dir = open(".", O_RDONLY | O_DIRECTORY);
     MUST(dir >= 0 && fsync(dir) == 0);
     check_linked_directory();
+    check_native_io_is_refused();
     FAILS(openat(dir, "./x/../at", O_RDWR | O_CREAT, 0600) < 0, ENOENT);
     MUST(mkdirat(dir, "x", 0777) == 0);
     fd = openat(dir, "./x/../at", O_RDWR | O_CREAT, 0600);
