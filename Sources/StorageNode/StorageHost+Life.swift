@@ -32,7 +32,7 @@ extension StorageHost {
             try rotate(&device)
             return report
         }
-        checkLayers()
+        checkLayers(of: nodes)
         settle()
         logger.info("journal replayed", metadata: ["entries": "\(report.entries)"])
         let server = try StorageServer(self)

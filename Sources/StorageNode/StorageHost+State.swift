@@ -43,8 +43,6 @@ extension StorageHost {
         var starting: Set<NodeID> = []
         /// Nodes that a failure of their disk has taken out, and the failure.
         var failed: [NodeID: StorageFailure] = [:]
-        /// Nodes whose lost layers are copied from peers, because the operator has given up on the originals.
-        var refillable: Set<NodeID> = []
         /// Nodes whose directory was restored from an older copy. They are out until they are replaced.
         var rolledBack: Set<NodeID> = []
         /// The lineage that this run started with, if there was one.

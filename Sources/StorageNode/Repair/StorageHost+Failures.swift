@@ -56,13 +56,13 @@ extension StorageHost {
         }
     }
 
-    private func bringBack(_ node: NodeID) {
+    private func bringBack(_ node: NodeID, refills: Bool = false) {
         watchDisk(of: node)
-        guard isUsable(node) else { return }
+        guard isUsable(node, refills: refills) else { return }
         do {
             // The disk has just taken a write, so a block that still cannot be read is lost.
             try checkLineage(of: node, patching: .all)
-            try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
+            try rejoin(node, refills: refills) { state in state.failed.removeValue(forKey: node) != nil }
             leaveLineage(with: node)
             // Its segments may have failed to open.
             guard state.withLock({ $0.isReady(node) }) else { return }
@@ -73,10 +73,9 @@ extension StorageHost {
     }
 
     /// Whether the node's directory holds what it should, and has room for some layers.
-    private func isUsable(_ node: NodeID) -> Bool {
+    private func isUsable(_ node: NodeID, refills: Bool) -> Bool {
         let (directory, disk) = (nodeDirectory(node), disk(of: node))
-        let failure: StorageFailure? = state.withLock { $0.refillable.contains(node) ? nil : $0.failed[node] }
-        if let failure, let id = failure.segment, !isRemoved(id.volume),
+        if !refills, let failure = state.withLock({ $0.failed[node] }), let id = failure.segment, !isRemoved(id.volume),
             !LayerStore.hasValidManifest(of: id, in: failure.path, on: disk, reaching: failure.floor)
         {
             return false
@@ -89,17 +88,16 @@ extension StorageHost {
 
     /// Takes out nodes whose layers end earlier than their journal says, which means that files were removed. They are
     /// not copied back from a peer, because an unmounted disk looks the same. Such a node waits for its files or must
-    /// be replaced, unless `refill` was called for it.
-    func checkLayers() {
-        let lacking = state.withLock { $0.segments.values.filter(\.lacksLayers).map { ($0, $0.machine.floor.lsn) } }
+    /// be replaced or refilled.
+    ///
+    /// - Parameter nodes: those that have just replayed their journal. Another one may be in the middle of a refill
+    func checkLayers(of nodes: [NodeID]) {
+        let lacking = state.withLock { state -> [(HostedSegment, LSN)] in
+            let found = state.segments.values.filter { nodes.contains($0.id.node) && $0.lacksLayers }
+            return found.map { ($0, $0.machine.floor.lsn) }
+        }
         for (segment, floor) in lacking.sorted(by: { $0.0.id < $1.0.id }) {
             let id = segment.id
-            let isRefilled = state.withLock { state -> Bool in
-                guard state.refillable.contains(id.node) else { return false }
-                if state.unrepaired.insert(id).inserted { state.damaged[id.node, default: 0] += 1 }
-                return true
-            }
-            if isRefilled { continue }
             let path = segmentDirectory(id, nodeDirectory(id.node))
             // The empty store that was just created must not be mistaken for the original.
             if segment.layers.statistics.layers == 0 { disk(of: id.node).removeTree(path) }
@@ -112,17 +110,21 @@ extension StorageHost {
     /// Brings a failed node back without its layers, which are then repaired like damaged ones. The journal still has
     /// its promises and its newest parts, so it counts toward quorums at once.
     ///
+    /// This holds for one start only. If layers are missing at the next, the node is taken out again.
+    ///
     /// - Returns: whether the node is online, which takes a directory that works
     package func refill(_ node: NodeID) -> Bool {
-        let isFailed = state.withLock { state -> Bool in
-            state.refillable.insert(node)
-            return state.failed[node] != nil
-        }
-        if isFailed { bringBack(node) }
-        return state.withLock { state -> Bool in
-            if state.nodes.contains(node), state.hears(node) { return true }
-            state.refillable.remove(node)
-            return false
+        if state.withLock({ $0.failed[node] != nil }) { bringBack(node, refills: true) }
+        return state.withLock { $0.nodes.contains(node) && $0.hears(node) }
+    }
+
+    /// Marks the node's segments that lack layers for repair.
+    func noteMissingLayers(of node: NodeID) {
+        state.withLock { state in
+            let lacking = state.segments.values.filter { $0.id.node == node && $0.lacksLayers }
+            for segment in lacking {
+                if state.unrepaired.insert(segment.id).inserted { state.damaged[node, default: 0] += 1 }
+            }
         }
     }
 

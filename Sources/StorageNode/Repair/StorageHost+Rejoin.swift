@@ -9,9 +9,10 @@ package import VolumeModel
 
 /// A node that was out because of an injected fault or a disk failure replays its journal entries, as after a crash.
 extension StorageHost {
+    /// - Parameter refills: copy missing layers from peers, instead of taking the node out again
     /// - Parameter release: ends the state that keeps the node out; false if it was not in it
     /// - Throws: if the journal cannot be read; the node is then taken out and retried
-    func rejoin(_ node: NodeID, releasing release: (inout State) -> Bool) throws {
+    func rejoin(_ node: NodeID, refills: Bool = false, releasing release: (inout State) -> Bool) throws {
         try rejoining.withLock { _ in
             let wasOut = state.withLock { state in
                 // The node may also be out for another reason.
@@ -25,7 +26,7 @@ extension StorageHost {
             if case .failure(let failure) = read { state.withLock { takeOut(node, failure, in: &$0) } }
             // Only after the replay: a volume may be removed while a segment of it is being opened.
             sweep([node])
-            checkLayers()
+            if refills { noteMissingLayers(of: node) } else { checkLayers(of: [node]) }
             let behind = state.withLock { state in
                 state.starting.remove(node)
                 forgetReplayed(in: &state)

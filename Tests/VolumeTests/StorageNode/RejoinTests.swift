@@ -114,6 +114,32 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a refill outlasts another node's restart, but does not cover a later loss`() throws {
+        try F.run { fixture in
+            let host = fixture.host
+            func loseLayers() throws {
+                try host.inject(.killNode(F.a1))
+                let directory = "\(fixture.directory)/\(F.a1)"
+                try FileManager.default.moveItem(atPath: directory, toPath: "\(directory)-\(UUID().uuidString)")
+                try host.inject(.startNode(F.a1))
+            }
+            for node in F.both { fixture.install(F.both, on: node) }
+            _ = try fixture.append(3, after: .zero, to: F.both)
+            try fixture.wait { host.bytesHeld == 0 }
+            try loseLayers()
+            // The copy waits for the only peer.
+            try host.inject(.isolate([F.a2]))
+            #expect(host.refill(F.a1))
+            try host.inject(.killNode(F.a2))
+            try host.inject(.startNode(F.a2))
+            #expect(host.status()[0].state == .up)
+            try host.inject(.heal)
+            try fixture.wait { host.status()[0].repaired > 0 }
+            try loseLayers()
+            #expect(host.status()[0].state == .failed)
+        }
+    }
+
     /// a1:      | promises | is out ..... | is refused | ............. | rejoins |
     /// journal: | is filled by a2 | cannot create a file | recovers |
     ///
