@@ -36,7 +36,7 @@ package struct NodeStatus: Sendable, Codable {
         package var isMember: Bool
         /// The group's members as this segment knows them: one set, or two while a node is being replaced.
         package var sets: [[NodeID]]
-        /// True while its node is cut off or its layers are being replaced by a peer's, else nil.
+        /// True while its node is cut off or its layers are missing or being replaced by a peer's, else nil.
         package var isUnavailable: Bool?
         /// In group 0, the highest group in the volume's map.
         package var lastGroup: UInt32?
@@ -75,6 +75,7 @@ private struct SegmentGlance {
     let segment: HostedSegment
     let scl: LSN
     let vdl: LSN
+    let floor: LSN
     let promised: VolumeEpoch
     let epoch: VolumeEpoch
     let membership: Membership
@@ -86,6 +87,7 @@ private struct SegmentGlance {
         self.segment = segment
         scl = segment.machine.scl
         vdl = max(segment.machine.knownVDL, segment.machine.floor.lsn)
+        floor = segment.machine.floor.lsn
         promised = segment.machine.promised
         epoch = segment.machine.tenure.epoch
         membership = segment.machine.membership
@@ -96,11 +98,12 @@ private struct SegmentGlance {
 
     var status: NodeStatus.Segment {
         let (id, layers) = (segment.id, segment.layers.statistics)
+        let layered = segment.layers.layeredLSN
         return NodeStatus.Segment(
             volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
-            layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
+            layered: layered.value, layers: layers.layers, bytes: Int64(layers.bytes),
             promised: promised.value, epoch: epoch.value, membership: membership.epoch.value,
-            isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable ? true : nil,
+            isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable || layered < floor ? true : nil,
             lastGroup: map.lazy.map(\.group.value).max())
     }
 }

@@ -130,6 +130,7 @@ private typealias F = HostFixture
             // The copy waits for the only peer.
             try host.inject(.isolate([F.a2]))
             #expect(host.refill(F.a1))
+            #expect(fixture.segment(of: F.a1)?.isUnavailable == true)
             try host.inject(.killNode(F.a2))
             try host.inject(.startNode(F.a2))
             #expect(host.status()[0].state == .up)
