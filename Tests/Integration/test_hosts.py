@@ -274,6 +274,10 @@ def test_the_control_state_is_restored_with_the_metadata(make_region):
     region.down()
     for database in region.directory.glob("*.sqlite*"):
         database.unlink()
+    intact = copy.read_bytes()
+    copy.write_text("damaged" * 1000)
+    assert "replace it with another machine's" in region.up(check=False).stderr
+    copy.write_bytes(intact)
     region.up()
     until("the API has its state", lambda: "kept" in parameter_groups(region))
 

@@ -198,7 +198,11 @@ package final class MetadataCopies: Sendable {
         if let best = newest() {
             let control = "\((best.path as NSString).deletingLastPathComponent)/\(Self.controlName)"
             if replacesControlState || PrivateFile.isAbsent(directory.controlStore), !PrivateFile.isAbsent(control) {
-                try Self.put(.reading(control), in: directory.controlStore)
+                do { try Self.put(.reading(control), in: directory.controlStore) } catch let error as DatabaseError {
+                    throw RegionError(
+                        "cannot restore \(directory.controlStore) from \(control): \(error)",
+                        remedy: "check the free space; if the copy is damaged, replace it with another machine's")
+                }
             }
             try Self.put(MetadataStore(path: best.path, isReadOnly: true).database, in: directory.metadata)
             return best.path
