@@ -212,7 +212,7 @@ let package = Package(
         .testTarget(
             name: "ProxyCoreTests",
             dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", "SimulationKit", "ClientText", nioCore]),
-        .testTarget(name: "ProxyTests", dependencies: ["Proxy", "ProxyCore", "NetworkModel"]),
+        .testTarget(name: "ProxyTests", dependencies: ["Proxy", "ProxyCore", "NetworkModel", "SimulationKit"]),
         .testTarget(name: "SimulationKitTests", dependencies: ["SimulationKit"]),
         .testTarget(name: "KeyringTests", dependencies: ["Keyring", "Files", crypto, nioCore]),
         .testTarget(

@@ -162,8 +162,10 @@ public struct PoolMachine {
         return true
     }
 
-    /// The connection that has been idle longest.
-    public var oldestIdle: ConnectionID? { idle.first?.id }
+    /// The connections that have been idle since `moment` or longer, longest first.
+    public func idleConnections(since moment: Int64) -> [ConnectionID] {
+        idle.filter { $0.since <= moment }.map(\.id)
+    }
 
     /// Removes a client from the queue.
     public mutating func cancel(_ waiter: WaiterID) {

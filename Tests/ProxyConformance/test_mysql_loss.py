@@ -255,3 +255,17 @@ def test_busy_clients_do_not_starve_those_with_other_flags(maria, pinned, flag):
         for worker in workers:
             worker.result()
     assert maria.no_pins()
+
+
+@pytest.mark.long
+def test_an_idle_backend_makes_room_for_other_flags_when_the_target_is_full(maria_impatient):
+    maria = maria_impatient
+    maria.config.write_text(maria.config.read_text().replace(
+        "max_connections: 2, connection_borrow_timeout_seconds: 1",
+        "target_max_connections: 2, connection_borrow_timeout_seconds: 10"))
+    maria.restart_proxy()
+    with maria.connect(user="boss", password="boss") as boss, maria.connect() as idle:
+        assert one(boss, "SELECT GET_LOCK('full', 0)") == 1
+        assert one(idle, "SELECT 1") == 1
+        with maria.connect(client_flag=FOUND_ROWS) as c:
+            assert one(c, "SELECT 1") == 1

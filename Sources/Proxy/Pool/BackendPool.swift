@@ -170,7 +170,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         if connection.isSpoiled { return discard(connection) }
         guard connection.isOpen else { return }
-        if isOutdated(connection) || isOwed(connection) {
+        if isOutdated(connection) || isOwed(connection, now: now) {
             machine.lost()
             remove(connection)
             return
@@ -194,7 +194,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             entry.client.endpoint.metrics.borrowLatencyMicroseconds += Int(now - entry.since) / 1000
             entry.client.noteLent(now)
             hand(connection, to: entry.client, wanting: entry.settings)
-        case .park: yieldPlace()
+        case .park: break
         case .close: remove(connection)
         }
     }
@@ -207,28 +207,36 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     // MARK: Connection budget
 
-    private func place(on target: ProxyConfiguration.Address) -> ConnectionBudget.Place {
-        ConnectionBudget.Place(
-            pool: budgetKey, target: "\(target)", part: ObjectIdentifier(self),
-            partHas: max(0, connections.count - pinned))
+    private var part: ConnectionBudget.Part {
+        ConnectionBudget.Part(
+            id: ObjectIdentifier(self), pool: budgetKey, has: max(0, connections.count - pinned),
+            poolMost: machine.limits.connections, targetMost: group.configuration.pool.maxConnectionsOfTarget)
     }
 
-    private func giveBackPlace(_ connection: Backend) { group.shared.budget.giveBack(place(on: connection.target)) }
+    private func giveBackPlace(_ connection: Backend) {
+        group.shared.budget.giveBack(for: part, on: connection.target.description)
+    }
 
-    private func isOwed(_ connection: Backend) -> Bool {
+    /// Whether another pool needs the connection's slot: a pool of another user, of the same user with different flags,
+    /// or on another loop.
+    private func isOwed(_ connection: Backend, isSpare: Bool = false, now: Int64) -> Bool {
         group.shared.budget.isTight
             && group.shared.budget.isOwed(
-                place(on: connection.target), poolMost: machine.limits.connections, now: Uptime.now())
+                by: part, on: connection.target.description, openedAt: connection.openedAt, isSpare: isSpare, now: now)
     }
 
-    /// Closes the longest-idle connection if another pool needs its slot: a pool of another user, of the same user with
-    /// different flags, or on another loop.
-    private func yieldPlace() {
-        guard group.shared.budget.isTight, let id = machine.oldestIdle, let oldest = connections[id],
-            group.shared.budget.isWanted(
-                place(on: oldest.target), poolMost: machine.limits.connections, now: Uptime.now())
-        else { return }
-        closeIdle { $0.id == id }
+    /// Closes the connections that have been idle for a turn, as far as other pools need their slots.
+    private func yieldPlaces(_ now: Int64) {
+        guard group.shared.budget.isTight else { return }
+        var unwanted: Set<ProxyConfiguration.Address> = []
+        for id in machine.idleConnections(since: now - ConnectionBudget.turn) {
+            guard let connection = connections[id], !unwanted.contains(connection.target) else { continue }
+            if isOwed(connection, isSpare: true, now: now) {
+                closeIdle { $0.id == id }
+            } else {
+                unwanted.insert(connection.target)
+            }
+        }
     }
 
     private func closeIdle(where condition: (Backend) -> Bool) {
@@ -265,11 +273,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         !isWanted(connection.target) || connection.openedAt < renewedAt
     }
 
-    private func chooseTarget() -> ProxyConfiguration.Address? {
+    /// Where a new connection may go, best first.
+    private var candidates: [ProxyConfiguration.Address] {
         switch key.role {
-        case .readWrite: return group.topology.writer
-        case .readOnly:
-            return group.readers.min { group.connectionCount($0) < group.connectionCount($1) }
+        case .readWrite: return group.topology.writer.map { [$0] } ?? []
+        case .readOnly: return group.readers.sorted { group.connectionCount($0) < group.connectionCount($1) }
         }
     }
 
@@ -284,11 +292,12 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     private func openOne() -> Bool {
-        guard let target = chooseTarget(),
-            group.shared.budget.take(
-                place(on: target), poolMost: machine.limits.connections,
-                targetMost: group.configuration.pool.maxConnectionsOfTarget, now: Uptime.now())
+        let targets = candidates
+        let names = targets.map { $0.description }
+        guard !names.isEmpty, let name = group.shared.budget.take(for: part, on: names, now: Uptime.now()),
+            let index = names.firstIndex(of: name)
         else { return false }
+        let target = targets[index]
         nextID += 1
         group.count(target, key.role) {
             $0.databaseConnectionRequests += 1
@@ -431,7 +440,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             }
             openMore(now)
         }
-        yieldPlace()
+        yieldPlaces(now)
         for client in lingering.values where client.lingeredLongEnough(now) { client.stopLingering() }
     }
 

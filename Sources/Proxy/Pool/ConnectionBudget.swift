@@ -4,154 +4,168 @@ import Synchronization
 
 /// Permits to open backend connections, shared by the pools of all loops.
 ///
-/// A connection takes one slot from its pool's limit and one from its target's. A pool that finds no slot repeats its
-/// request on every tick. Meanwhile, other pools close idle connections for it. As long as it has less than its share
-/// of the target, pools with more open no connections and close theirs on release. The pool that has waited longest
-/// goes first. The parts of a pool, on other loops or with different flags, are balanced in the same way.
-final class ConnectionBudget: Sendable {
-    /// The limits that a connection counts against.
-    struct Place {
-        /// The name shared by the pools of all loops for one user and database.
+/// A connection takes one slot from its pool's limit and one from its target's. A pool has a part for each loop and set
+/// of flags. A part that finds no slot joins a queue, and repeats its request on every tick. Free slots go to the pool
+/// with the fewest connections, then to the part with the fewest, then to the longest wait. `isOwed` frees slots for
+/// the rest of the queue. Times are in nanoseconds.
+package final class ConnectionBudget: Sendable {
+    /// The connections of a pool that are interchangeable.
+    package struct Part: Sendable {
+        var id: ObjectIdentifier
+        /// The name shared by the parts of all loops for one user and database.
         var pool: String
-        var target: String
-        /// The requesting part of the pool, and how many connections it has for waiting clients: pinned ones do not
-        /// count, as they may never come back.
-        var part: ObjectIdentifier
-        var partHas: Int
+        /// How many connections it has for waiting clients. Pinned ones do not count, as they may never come back.
+        var has: Int
+        var poolMost: Int
+        var targetMost: Int
+
+        package init(id: ObjectIdentifier, pool: String, has: Int, poolMost: Int, targetMost: Int) {
+            self.id = id
+            self.pool = pool
+            self.has = has
+            self.poolMost = poolMost
+            self.targetMost = targetMost
+        }
     }
 
     private struct Request {
+        var part: Part
+        var targets: [String]
         var since: Int64
         var said: Int64
     }
 
-    private struct Target {
-        var connections: [String: Int] = [:]
-        var requests: [String: Request] = [:]
-        var most = Int.max
+    private struct Slots {
+        var pools: [String: Int] = [:]
+        var targets: [String: Int] = [:]
 
-        var used: Int { connections.values.reduce(0, +) }
-        var contenders: Int { Set(connections.keys).union(requests.keys).count }
-        var share: Int { max(1, most / max(1, contenders)) }
+        func ofPool(_ part: Part) -> Int { pools[part.pool, default: 0] }
+        func ofTarget(_ target: String) -> Int { targets[target, default: 0] }
 
-        func has(_ pool: String) -> Int { connections[pool, default: 0] }
-
-        /// Whether another pool with less than its share has waited since before `moment`.
-        func owes(_ pool: String, before moment: Int64) -> Bool {
-            let share = share
-            return requests.contains { $0.key != pool && $0.value.since < moment && has($0.key) < share }
+        /// The first of `candidates` to which the limits allow the part another connection.
+        func room(for part: Part, on candidates: [String]) -> String? {
+            guard ofPool(part) < part.poolMost else { return nil }
+            return candidates.first { ofTarget($0) < part.targetMost }
         }
 
-        mutating func forgetOldRequests(_ now: Int64) {
-            requests = requests.filter { now - $0.value.said < ConnectionBudget.requestNanoseconds }
+        mutating func add(_ count: Int, for part: Part, on target: String) {
+            let inPool = ofPool(part) + count
+            let onTarget = ofTarget(target) + count
+            pools[part.pool] = inPool > 0 ? inPool : nil
+            targets[target] = onTarget > 0 ? onTarget : nil
         }
+    }
+
+    /// The outcome of setting a free slot aside for each request in turn.
+    private struct Plan {
+        var used: Slots
+        var targets: [ObjectIdentifier: String] = [:]
+        var unserved: [Request] = []
     }
 
     private struct State {
-        var used: [String: Int] = [:]
-        var targets: [String: Target] = [:]
-        /// For each pool, the parts blocked by the pool's own limit, with their connection counts and the times of
-        /// their first and last requests.
-        var cramped: [String: [ObjectIdentifier: (has: Int, since: Int64, said: Int64)]] = [:]
+        var used = Slots()
+        /// At most one for each part, oldest first.
+        var requests: [Request] = []
 
-        /// The lowest connection count among the pool's other parts that want more.
-        func poorest(beside place: Place, _ now: Int64) -> Int? {
-            cramped[place.pool]?.filter { $0.key != place.part && now - $0.value.said < requestNanoseconds }.map(
-                \.value.has
-            ).min()
+        func plan() -> Plan {
+            let queue = requests.sorted { left, right in
+                (used.ofPool(left.part), left.part.has) < (used.ofPool(right.part), right.part.has)
+            }
+            var plan = Plan(used: used)
+            for request in queue {
+                if let target = plan.used.room(for: request.part, on: request.targets) {
+                    plan.used.add(1, for: request.part, on: target)
+                    plan.targets[request.part.id] = target
+                } else {
+                    plan.unserved.append(request)
+                }
+            }
+            return plan
+        }
+
+        /// Whether a request outweighs the clients that `part` has for one of its connections.
+        func outweighs(_ request: Request, _ part: Part, now: Int64) -> Bool {
+            let isSibling = request.part.pool == part.pool
+            let lead = isSibling ? part.has - request.part.has : used.ofPool(part) - used.ofPool(request.part)
+            // With a lead of one, the two would only swap places, again and again.
+            if lead > 1 { return true }
+            // Parts without a connection take turns. Between pools, pinned connections count. Otherwise a pool whose
+            // clients all pin would end up with the whole target.
+            return request.part.has == 0 && now - request.since >= ConnectionBudget.turn && (isSibling || lead > 0)
         }
     }
 
+    /// A part keeps a new connection at least this long, so that it does not reconnect for each transaction.
+    package static let turn: Int64 = 100_000_000
     /// A request expires unless it is repeated within this time; pools tick more often.
-    private static let requestNanoseconds: Int64 = 300_000_000
+    private static let requestLifetime: Int64 = 300_000_000
 
     private let state = Mutex(State())
     private let starves = Atomic(false)
 
-    /// Whether any pool is waiting for a slot. Lock-free, because it is checked on every release.
-    var isTight: Bool { starves.load(ordering: .relaxed) }
+    package init() {}
 
-    func take(_ place: Place, poolMost: Int, targetMost: Int, now: Int64) -> Bool {
-        state.withLock { state in
-            // The last slot is reserved for a waiting part with fewer connections, or with as many and a longer wait.
-            let waiting = state.cramped[place.pool, default: [:]].filter {
-                now - $0.value.said < Self.requestNanoseconds
-            }
-            let since = waiting[place.part]?.since ?? now
-            let isReserved = waiting.contains { part, other in
-                part != place.part && (other.has, other.since) < (place.partHas, since)
-            }
-            let reserved = isReserved ? 1 : 0
-            guard state.used[place.pool, default: 0] + reserved < poolMost else {
-                state.cramped[place.pool, default: [:]][place.part] = (place.partHas, since, now)
-                starves.store(true, ordering: .relaxed)
-                return false
-            }
-            state.cramped[place.pool]?[place.part] = nil
-            var target = state.targets.removeValue(forKey: place.target) ?? Target()
-            target.most = targetMost
-            target.forgetOldRequests(now)
-            let own = target.requests[place.pool]
-            let isLast = target.has(place.pool) >= target.share
-            let isFree = target.used < targetMost && !target.owes(place.pool, before: isLast ? .max : own?.since ?? now)
-            if isFree {
-                state.used[place.pool, default: 0] += 1
-                target.connections[place.pool, default: 0] += 1
-                target.requests[place.pool] = nil
+    /// Whether any part is waiting for a slot. Lock-free, because it is checked on every release.
+    package var isTight: Bool { starves.load(ordering: .relaxed) }
+
+    /// Takes a slot on the first of `targets` that has one, and returns that target. Otherwise the part is queued.
+    package func take(for part: Part, on targets: [String], now: Int64) -> String? {
+        withState(at: now) { state -> String? in
+            if let index = state.requests.firstIndex(where: { $0.part.id == part.id }) {
+                let since = state.requests[index].since
+                state.requests[index] = Request(part: part, targets: targets, since: since, said: now)
             } else {
-                target.requests[place.pool] = Request(since: own?.since ?? now, said: now)
-                starves.store(true, ordering: .relaxed)
+                state.requests.append(Request(part: part, targets: targets, since: now, said: now))
             }
-            state.targets[place.target] = target
-            return isFree
+            // The first check saves making a plan for each client that has to wait.
+            guard state.used.room(for: part, on: targets) != nil, let target = state.plan().targets[part.id] else {
+                return nil
+            }
+            state.requests.removeAll { $0.part.id == part.id }
+            state.used.add(1, for: part, on: target)
+            return target
+        }
+    }
+
+    package func giveBack(for part: Part, on target: String) {
+        state.withLock { $0.used.add(-1, for: part, on: target) }
+    }
+
+    /// Whether the part must close a connection that no client is using, even if its own clients are waiting. If so, it
+    /// loses its place in the queue. `isSpare` means that the connection has been idle for a turn.
+    package func isOwed(by part: Part, on target: String, openedAt: Int64, isSpare: Bool, now: Int64) -> Bool {
+        guard now - openedAt >= Self.turn else { return false }
+        return withState(at: now) { state -> Bool in
+            // A limit may have been lowered.
+            if state.used.ofPool(part) > part.poolMost || state.used.ofTarget(target) > part.targetMost { return true }
+            var plan = state.plan()
+            plan.used.add(-1, for: part, on: target)
+            for request in plan.unserved where request.part.id != part.id {
+                guard plan.used.room(for: request.part, on: request.targets) != nil else { continue }
+                guard isSpare || state.outweighs(request, part, now: now) else { continue }
+                state.requests.removeAll { $0.part.id == part.id }
+                return true
+            }
+            return false
         }
     }
 
     /// How many connections all pools have to a target.
-    func connections(to target: String) -> Int { state.withLock { $0.targets[target]?.used ?? 0 } }
+    package func connections(to target: String) -> Int { state.withLock { $0.used.ofTarget(target) } }
 
     /// How many pools whose names begin with `prefix` have connections.
     func poolCount(_ prefix: String) -> Int {
-        state.withLock { $0.used.keys.count { $0.hasPrefix(prefix) } }
+        state.withLock { $0.used.pools.keys.count { $0.hasPrefix(prefix) } }
     }
 
-    func giveBack(_ place: Place) {
+    /// Runs `body` under the lock, without the expired requests, and keeps `isTight` up to date.
+    private func withState<Value: Sendable>(at now: Int64, _ body: (inout State) -> Value) -> Value {
         state.withLock { state in
-            state.used[place.pool] = Self.less(state.used[place.pool])
-            guard var target = state.targets.removeValue(forKey: place.target) else { return }
-            target.connections[place.pool] = Self.less(target.connections[place.pool])
-            if !target.connections.isEmpty || !target.requests.isEmpty { state.targets[place.target] = target }
-        }
-    }
-
-    private static func less(_ count: Int?) -> Int? { count.flatMap { $0 > 1 ? $0 - 1 : nil } }
-
-    /// Whether another pool needs the slot of an idle connection.
-    func isWanted(_ place: Place, poolMost: Int, now: Int64) -> Bool {
-        state.withLock { state in
-            state.cramped = state.cramped.mapValues { $0.filter { now - $0.value.said < Self.requestNanoseconds } }
-                .filter { !$0.value.isEmpty }
-            if state.used[place.pool, default: 0] >= poolMost, state.poorest(beside: place, now) != nil { return true }
-            state.targets[place.target]?.forgetOldRequests(now)
-            let isWanted = state.targets[place.target]?.requests.contains { $0.key != place.pool } ?? false
-            if state.cramped.isEmpty, state.targets.values.allSatisfy(\.requests.isEmpty) {
-                starves.store(false, ordering: .relaxed)
-            }
-            return isWanted
-        }
-    }
-
-    /// Whether a released connection's slot must go to another pool, even if its own pool has waiting clients.
-    func isOwed(_ place: Place, poolMost: Int, now: Int64) -> Bool {
-        state.withLock { state in
-            if state.used[place.pool, default: 0] >= poolMost, let least = state.poorest(beside: place, now),
-                least == 0 || least + 1 < place.partHas
-            {
-                return true
-            }
-            state.targets[place.target]?.forgetOldRequests(now)
-            guard let target = state.targets[place.target], target.owes(place.pool, before: .max) else { return false }
-            return target.has(place.pool) > target.share || target.contenders > target.most
+            state.requests.removeAll { now - $0.said >= Self.requestLifetime }
+            let value = body(&state)
+            starves.store(!state.requests.isEmpty, ordering: .relaxed)
+            return value
         }
     }
 }
