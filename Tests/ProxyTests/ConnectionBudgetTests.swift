@@ -166,6 +166,18 @@ private final class ModelPart {
         #expect(busy.offer(isSpare: true, now: 2 * turn))
     }
 
+    @Test func `a connection in advance takes nothing from clients`() {
+        let first = ModelPart(budget, pool: "app", most: 1)
+        let second = ModelPart(budget, pool: "app", most: 1)
+        #expect(first.open(now: 0))
+        #expect(budget.takeUnwanted(for: second.part, on: ["a"], now: 0) == nil)
+        #expect(!first.offer(isSpare: true, now: turn))
+        #expect(!second.open(now: turn))
+        #expect(first.offer(isSpare: true, now: turn))
+        #expect(budget.takeUnwanted(for: first.part, on: ["a"], now: turn) == nil)
+        #expect(budget.takeUnwanted(for: first.part, on: ["a"], now: 4 * turn) == "a")
+    }
+
     @Test func `a full reader is passed over`() {
         ModelPart(budget, pool: "other", most: 2, targetMost: 2).pin(2)
         let reader = ModelPart(budget, pool: "app", most: 2, targetMost: 2)

@@ -291,12 +291,15 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
     }
 
-    private func openOne() -> Bool {
+    private func openOne(inAdvance: Bool = false) -> Bool {
         let targets = candidates
         let names = targets.map { $0.description }
-        guard !names.isEmpty, let name = group.shared.budget.take(for: part, on: names, now: Uptime.now()),
-            let index = names.firstIndex(of: name)
-        else { return false }
+        guard !names.isEmpty else { return false }
+        let name =
+            inAdvance
+            ? group.shared.budget.takeUnwanted(for: part, on: names, now: Uptime.now())
+            : group.shared.budget.take(for: part, on: names, now: Uptime.now())
+        guard let name, let index = names.firstIndex(of: name) else { return false }
         let target = targets[index]
         nextID += 1
         group.count(target, key.role) {
@@ -453,7 +456,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             let isSuperseded = group.authenticator.current(key.credentials) != key.credentials
             if isSuperseded || group.shared.isVacated(key.database, now: now) { closeIdle { _ in true } }
         } else if machine.total < group.configuration.pool.minConnections {
-            _ = openOne()
+            _ = openOne(inAdvance: true)
         }
     }
 

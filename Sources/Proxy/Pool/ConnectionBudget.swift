@@ -128,6 +128,15 @@ package final class ConnectionBudget: Sendable {
         }
     }
 
+    /// Takes a slot that no queued part can use. Nothing is closed or set aside for a part that finds none.
+    package func takeUnwanted(for part: Part, on targets: [String], now: Int64) -> String? {
+        withState(at: now) { state -> String? in
+            guard let target = state.plan().used.room(for: part, on: targets) else { return nil }
+            state.used.add(1, for: part, on: target)
+            return target
+        }
+    }
+
     package func giveBack(for part: Part, on target: String) {
         state.withLock { $0.used.add(-1, for: part, on: target) }
     }
