@@ -229,21 +229,17 @@ def test_two_proxies_forward_kills(maria_peers):
     assert info.value.args[0] == 1317
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("pinned, flag", [(2, FOUND_ROWS), (3, FOUND_ROWS), (3, IGNORE_SPACE), (3, 0)])
-def test_busy_clients_do_not_starve_those_with_other_flags(maria, pinned, flag):
+def others_get_a_turn(maria, statement="SELECT SLEEP(0.01)", clients=6):
     """Clients with different flags, like those on different threads, share the pool's limit but not its backends."""
     done, served = threading.Event(), []
 
     def work():
         with maria.connect() as c:
             while not done.is_set():
-                served.append(one(c, "SELECT SLEEP(0.01)"))
+                served.append(one(c, statement))
 
-    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(6) as threads:
-        for n in range(pinned):
-            assert one(stack.enter_context(maria.connect(client_flag=flag)), f"SELECT GET_LOCK('starve{n}', 0)") == 1
-        workers = [threads.submit(work) for _ in range(6)]
+    with concurrent.futures.ThreadPoolExecutor(clients) as threads:
+        workers = [threads.submit(work) for _ in range(clients)]
         try:
             for _ in range(5):
                 served.clear()
@@ -254,7 +250,26 @@ def test_busy_clients_do_not_starve_those_with_other_flags(maria, pinned, flag):
             done.set()
         for worker in workers:
             worker.result()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("pinned, flag", [(2, FOUND_ROWS), (3, FOUND_ROWS), (3, IGNORE_SPACE), (3, 0)])
+def test_busy_clients_do_not_starve_those_with_other_flags(maria, pinned, flag):
+    with contextlib.ExitStack() as stack:
+        for n in range(pinned):
+            assert one(stack.enter_context(maria.connect(client_flag=flag)), f"SELECT GET_LOCK('starve{n}', 0)") == 1
+        others_get_a_turn(maria)
     assert maria.no_pins()
+
+
+@pytest.mark.long
+def test_long_transactions_do_not_starve_clients_with_the_same_flags(maria):
+    with maria.connect(client_flag=FOUND_ROWS) as first, maria.connect(client_flag=FOUND_ROWS) as second:
+        for c in first, second:
+            run(c, "BEGIN")
+            assert one(c, "SELECT 1") == 1
+        others_get_a_turn(maria)
+    assert maria.none_borrowed()
 
 
 @pytest.mark.long

@@ -27,8 +27,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var retryAt: Int64 = 0
     private var failures = 0
     private let budgetKey: String
-    /// How many connections were pinned at the last tick. Counting them on each release would take too long.
-    private var pinned = 0
+    /// How many connections were pinned or lent for long at the last tick. Counting on each release would be too slow.
+    private var held = 0
     /// Connections opened before this time are closed on release.
     private var renewedAt: Int64 = 0
     /// The number of clients that use this pool, plus the pools that use it as their `readers`.
@@ -157,6 +157,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             return releaseAfterReset(connection, rollBack: false, discard: true)
         }
         connection.client = client
+        connection.ticksLent = 0
         if key.role == .readOnly { client.reader = connection.target }
         client.borrowed(connection)
     }
@@ -209,7 +210,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     private var part: ConnectionBudget.Part {
         ConnectionBudget.Part(
-            id: ObjectIdentifier(self), pool: budgetKey, has: max(0, connections.count - pinned),
+            id: ObjectIdentifier(self), pool: budgetKey, has: max(0, connections.count - held),
             poolMost: machine.limits.connections, targetMost: group.configuration.pool.maxConnectionsOfTarget)
     }
 
@@ -434,7 +435,13 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     // MARK: Periodic work
 
     func tick(_ now: Int64) {
-        pinned = connections.values.count { $0.client?.isPinned == true }
+        held = 0
+        for connection in connections.values {
+            guard let client = connection.client else { continue }
+            connection.ticksLent += 1
+            // After a second, a transaction or statement is as unlikely to end soon as a pin.
+            if client.isPinned || connection.ticksLent * LoopContext.tickMilliseconds > 1_000 { held += 1 }
+        }
         if machine.waiting > 0 {
             for id in machine.expire(now: now) {
                 guard let entry = waiters.removeValue(forKey: id) else { continue }

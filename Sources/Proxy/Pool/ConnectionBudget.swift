@@ -14,7 +14,7 @@ package final class ConnectionBudget: Sendable {
         var id: ObjectIdentifier
         /// The name shared by the parts of all loops for one user and database.
         var pool: String
-        /// How many connections it has for waiting clients. Pinned ones do not count, as they may never come back.
+        /// How many connections it has for waiting clients. Those that are pinned or lent for long do not count.
         var has: Int
         var poolMost: Int
         var targetMost: Int

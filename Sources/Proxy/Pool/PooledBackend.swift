@@ -60,6 +60,8 @@ protocol PooledBackend: AnyObject {
     /// The server announced that it would close the connection.
     var saidGoodbye: Bool { get }
     var client: Client? { get set }
+    /// For how many ticks of the loop the current client has had the connection.
+    var ticksLent: Int64 { get set }
     /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     var cancelsUnderWay: Int { get set }
     var releaseDeferred: Bool { get set }

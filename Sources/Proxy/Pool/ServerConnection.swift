@@ -37,6 +37,7 @@ class ServerConnection: RelayEnd {
     final var cancelsUnderWay = 0
     final var releaseDeferred = false
     final var isSpoiled = false
+    final var ticksLent: Int64 = 0
     final private(set) var usesTLS = false
     /// Bytes received during the login and not yet parsed.
     final var buffer = ByteBuffer()
