@@ -273,6 +273,16 @@ def test_long_transactions_do_not_starve_clients_with_the_same_flags(maria):
 
 
 @pytest.mark.long
+def test_clients_that_keep_causing_warnings_do_not_starve_those_with_other_flags(maria):
+    """After a warning, a client keeps its backend for a while. Here the next statement always comes before that."""
+    with contextlib.ExitStack() as stack:
+        for n in range(3):
+            assert one(stack.enter_context(maria.connect()), f"SELECT GET_LOCK('linger{n}', 0)") == 1
+        others_get_a_turn(maria, "SELECT SLEEP(0.01) + CAST('1x' AS SIGNED)", clients=1)
+    assert maria.no_pins()
+
+
+@pytest.mark.long
 def test_an_idle_backend_makes_room_for_other_flags_when_the_target_is_full(maria_impatient):
     maria = maria_impatient
     maria.config.write_text(maria.config.read_text().replace(

@@ -525,10 +525,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     // MARK: Lingering
 
     private func startLingering() {
-        guard lingeringSince == 0, backend != nil else { return }
+        guard lingeringSince == 0, let backend else { return }
         lingeringSince = Uptime.now()
         lastActive = lingeringSince
-        pool?.linger(self)
+        pool?.linger(self, on: backend, now: lingeringSince)
     }
 
     private func endLingering() {

@@ -138,9 +138,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     /// Lets a client keep its connection briefly, because it may still ask about its last statement.
-    func linger(_ client: Backend.Client) {
+    func linger(_ client: Backend.Client, on connection: Backend, now: Int64) {
         lingering[client.id] = client
-        if machine.waiting > 0 { client.stopLingering() }
+        if machine.waiting > 0 || isOwed(connection, now: now) { client.stopLingering() }
     }
 
     func noLonger(lingering client: Backend.Client) { lingering[client.id] = nil }
