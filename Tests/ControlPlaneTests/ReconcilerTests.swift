@@ -195,7 +195,7 @@ import Testing
         try await make("c", ["i"])
         try await settle("c")
         _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
-        let activity = ActivityStream(masterKey: "k", keyAsNamed: nil, created: .now, isUrgent: false)
+        let activity = ActivityStream(masterKey: "k", keyAsNamed: nil, created: Self.past, isUrgent: false)
         try await fixture.keeper.update { $0.clusters["c"]?.activity = activity }
         while await plane.awaitedActivity.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
         try await fixture.keeper.update { state in
