@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reloading the configuration while clients are connected, and querying the proxy from the command line."""
-import itertools, json, socket, subprocess, threading, time
+import contextlib, itertools, json, socket, subprocess, threading, time
 
 import psycopg
 import pymysql
@@ -148,6 +148,28 @@ def test_the_command_line_shows_pins(cluster):
     assert [row["role"] for row in ask(cluster, "targets")] == ["writer"]
     refused = subprocess.run([BOREALIS, "proxy", "pins", "--config", "/nonexistent"], capture_output=True, text=True)
     assert refused.returncode != 0 and "cannot read" in refused.stderr
+
+
+@pytest.mark.long
+def test_a_lowered_limit_applies_although_nobody_waits(cluster):
+    """Each user is within the new limit, but together they exceed it."""
+    text = cluster.config.read_text()
+    with contextlib.ExitStack() as stack:
+        direct = stack.enter_context(cluster.primary.connect())
+        clients = [stack.enter_context(cluster.connect(user=user, password=user)) for user in ["app", "old"] * 3]
+
+        def backends():
+            return direct.execute("SELECT count(*) FROM pg_stat_activity WHERE usename IN ('app', 'old')").fetchone()[0]
+        for statement in ("BEGIN", "SELECT 1", "COMMIT"):
+            for c in clients:
+                c.execute(statement)
+        assert backends() >= 6
+        stack.callback(cluster.reconfigure, text)
+        lower = "target_max_connections: 6, max_connections_percent: 50"
+        cluster.reconfigure(text.replace("max_connections: 4", lower))
+        assert until(lambda: backends() <= 3, 10), backends()
+        for c in clients:
+            assert c.execute("SELECT 1").fetchone()[0] == 1
 
 
 def test_users_share_the_connections_of_a_target(cluster):

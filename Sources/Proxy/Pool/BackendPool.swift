@@ -29,6 +29,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private let budgetKey: String
     /// How many connections were pinned or lent for long at the last tick. Counting on each release would be too slow.
     private var held = 0
+    /// Whether a lowered limit was exceeded at the last `trim`. Parts that are each within it never join the queue.
+    private var isOverLimit = false
     /// Connections opened before this time are closed on release.
     private var renewedAt: Int64 = 0
     /// The number of clients that use this pool, plus the pools that use it as their `readers`.
@@ -218,17 +220,19 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         group.shared.budget.giveBack(for: part, on: connection.target.description)
     }
 
+    private var isTight: Bool { isOverLimit || group.shared.budget.isTight }
+
     /// Whether another pool needs the connection's slot: a pool of another user, of the same user with different flags,
     /// or on another loop.
     private func isOwed(_ connection: Backend, isSpare: Bool = false, now: Int64) -> Bool {
-        group.shared.budget.isTight
+        isTight
             && group.shared.budget.isOwed(
                 by: part, on: connection.target.description, openedAt: connection.openedAt, isSpare: isSpare, now: now)
     }
 
     /// Closes the connections that have been idle for a turn, as far as other pools need their slots.
     private func yieldPlaces(_ now: Int64) {
-        guard group.shared.budget.isTight else { return }
+        guard isTight else { return }
         var unwanted: Set<ProxyConfiguration.Address> = []
         for id in machine.idleConnections(since: now - ConnectionBudget.turn) {
             guard let connection = connections[id], !unwanted.contains(connection.target) else { continue }
@@ -455,6 +459,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     func trim(_ now: Int64) {
+        isOverLimit = group.shared.budget.isExceeded(for: part)
         for id in machine.trim(now: now) {
             if let connection = connections[id] { remove(connection) }
         }

@@ -160,6 +160,13 @@ package final class ConnectionBudget: Sendable {
         }
     }
 
+    /// Whether the part's pool, or any target, has more connections than the limits now allow.
+    func isExceeded(for part: Part) -> Bool {
+        state.withLock { state in
+            state.used.ofPool(part) > part.poolMost || state.used.targets.values.contains { $0 > part.targetMost }
+        }
+    }
+
     /// How many connections all pools have to a target.
     package func connections(to target: String) -> Int { state.withLock { $0.used.ofTarget(target) } }
 
