@@ -11,6 +11,7 @@ import shutil
 import signal
 import socket
 import sqlite3
+import ssl
 import struct
 import subprocess
 import time
@@ -726,6 +727,36 @@ def test_a_host_changes_its_authority_only_on_request(make_region):
         host.command("host", invitation, "--detach")
     region.wait_nodes("up")
     wait_all(region, 1)
+
+
+@pytest.mark.long
+def test_a_host_with_a_renewed_invitation_serves_renewed_certificates(make_region):
+    """The host was down during the renewal, so its storage process's certificate on disk is the expiring one."""
+    machines = Machines(make_region, "--take-over-after", "0")
+    region, host, _ = machines.by_zone.values()
+    wait_all(region, 1)
+    storage = json.loads((host.directory / "run/storage-b.json").read_text())["storage"]
+    host.down()
+    region.down()
+    # As in the authority's last year, the next start reissues both certificates.
+    tls = region.directory / "tls"
+    line = ["openssl", "x509", "-in", tls / "authority.pem", "-signkey", tls / "authority.key", "-days", "30"]
+    (tls / "authority.pem").write_bytes(subprocess.check_output(line))
+    (tls / "storage-b.pem").unlink()
+    region.up()
+    # Otherwise the new certificate may arrive before the storage process has read the old one.
+    region.down()
+    host.command("host", region.directory / "hosts/b.json", "--detach")
+
+    def served():
+        with contextlib.suppress(OSError):
+            return ssl.get_server_certificate((storage["listenHost"], storage["listenPort"]), timeout=30)
+
+    if any(process["role"].startswith("storage") for process in host.status()["processes"]):
+        until("the storage process listens", served)
+    region.up()
+    region.wait_nodes("up")
+    assert served().split() == (tls / "storage-b.pem").read_text().split()
 
 
 @pytest.mark.long

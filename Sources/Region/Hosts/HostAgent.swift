@@ -134,6 +134,11 @@ package final class HostAgent: Sendable {
                 throw RegionError(
                     "\(directory.path) belongs to zone \(known.zone)", remedy: "choose another directory with --data")
             }
+            // The storage process would start with its old certificate, and still use it when it expires. Without
+            // settings it waits for the supervisor, which sends the renewed one.
+            if known.authority != given.authority {
+                unlink(directory.configuration(RegionSetup.storageRole(ofZone: given.zone)))
+            }
         }
         try ConfigurationFile.save(given, to: directory.ownInvitation)
         return given
