@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What `up` demands of its options, its machine and its data directory. Each test has a region of its own."""
 
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -43,6 +44,20 @@ def test_port_in_use(make_region):
         refuse(region, "--detach", "--port", taken.getsockname()[1], says=["in use", "--port"])
     with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
         assert database.execute("SELECT port FROM cluster").fetchall() == [(15432,)], "a refused port is not remembered"
+
+
+@pytest.mark.long
+def test_regions_that_start_together_share_no_port(make_region):
+    regions = [make_region() for _ in range(3)]
+    regions[1].port = regions[0].port
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        results = list(threads.map(lambda region: region.up(check=False), regions))
+    (refused,) = [result for result in results if result.returncode != 0]
+    assert f"port {regions[0].port} is in use" in refused.stderr
+    for region, result in zip(regions, results):
+        if result is not refused:
+            assert [cluster["DBClusterIdentifier"] for cluster in until(
+                "the API knows the cluster", lambda: region.aws().describe_db_clusters()["DBClusters"])] == ["demo"]
 
 
 def test_a_port_that_an_engine_may_not_use(make_region):

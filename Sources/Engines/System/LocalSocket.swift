@@ -48,6 +48,11 @@ package enum LocalSocket {
         open(AF_INET) { fd in take(fd, host, port) && Glibc.listen(fd, 128) == 0 }
     }
 
+    /// Binds a name in Linux's abstract namespace, which has no file and is free again once the socket is closed.
+    package static func hold(name: String) -> Int32? {
+        open(AF_UNIX) { fd in withAddress("\0\(name)") { bind(fd, $0, $1) } }
+    }
+
     /// Whether a TCP port can be bound now.
     package static func isFree(host: String, port: Int) -> Bool {
         guard let found = open(AF_INET, { fd in take(fd, host, port) }) else { return false }

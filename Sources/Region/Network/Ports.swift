@@ -19,6 +19,12 @@ package enum Ports {
         LocalSocket.isFree(host: host, port: port)
     }
 
+    /// Like `isFree`, but succeeds only once on this machine until the calling process ends. A region's processes bind
+    /// their ports some time after the check, so regions that start together would all find the usual ones free.
+    static func claim(_ port: Int) -> Bool {
+        isFree(port) && (LocalSocket.hold(name: "borealis-port-\(port)") != nil || errno != EADDRINUSE)
+    }
+
     /// Whether the port currently has a listener.
     static func isTaken(_ port: Int, host: String) -> Bool { LocalSocket.isTaken(host: host, port: port) }
 

@@ -98,7 +98,7 @@ extension RegionSetup {
     /// A requested port must be free. If the remembered and the default port are taken, another one is chosen.
     private func apiPort() throws -> Int {
         if let wanted = options.apiPort {
-            guard Ports.isFree(wanted) else {
+            guard Ports.claim(wanted) else {
                 throw RegionError("port \(wanted) is in use", remedy: "choose another with --api-port, or --no-api")
             }
             try metadata.set(Self.portSetting, to: "\(wanted)")
@@ -107,7 +107,7 @@ extension RegionSetup {
         let remembered = try metadata.setting(Self.portSetting).flatMap { Int($0) }
         let taken = Set(try metadata.nodes().map(\.port) + runnableClusters().map(\.port))
         for port in [remembered, ControlConfiguration.defaultPort] {
-            if let port, !taken.contains(port), Ports.isFree(port) {
+            if let port, !taken.contains(port), Ports.claim(port) {
                 try metadata.set(Self.portSetting, to: "\(port)")
                 return port
             }

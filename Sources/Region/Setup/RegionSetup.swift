@@ -416,7 +416,7 @@ struct RegionSetup {
                     remedy: "choose another with --port or --mariadb-port")
             }
         }
-        let busy = local.filter { !Ports.isFree($0.port, host: $0.host) }
+        let busy = local.filter { !Ports.claim($0.port) }
         guard busy.isEmpty else {
             let ports = busy.map { "port \($0.port)" }.joined(separator: " and ")
             let options = busy.map { $0.engine == .postgres ? "--port" : "--mariadb-port" }.joined(separator: " and ")
