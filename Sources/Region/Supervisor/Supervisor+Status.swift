@@ -93,9 +93,11 @@ extension Supervisor {
             let status = isLocked ? .locked : rest ?? writer.map(Self.status) ?? absence
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
             // Proxies keep their clients while a writer is paused, silent or restarting, so they need its address.
-            let shown: StatusReport.Instance? =
+            var shown: StatusReport.Instance? =
                 isUp && !isLocked
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
+            // A reader that has just been chosen is about to restart as the writer.
+            if writer?.part == .reader, shown?.state == .available { shown?.state = .starting }
             let hasFormerData: Bool? = try setup.metadata.beforeExchange(record).map { _ in true }
             var apiNames: [String: String] = [:]
             for instance in own { apiNames[instance.id] = instance.apiName }
