@@ -34,7 +34,9 @@ final class HostedSegment: @unchecked Sendable {
     var isRestless = false
 
     /// Layers that the journal relies on are missing. Do not read or change the segment until they are copied.
-    var lacksLayers: Bool { layers.layeredLSN < machine.floor.lsn }
+    var lacksLayers: Bool { lacksLayers(below: machine.floor.lsn) }
+    /// Needs no state lock, given a floor that was read under it.
+    func lacksLayers(below floor: LSN) -> Bool { layers.layeredLSN < floor }
 
     /// The tail may have dropped parts that are not in this segment's layers, leaving them only in the journal.
     var mayLackPayloads: Bool { machine.firstRetained.map { $0 <= tail.dropped } ?? false }

@@ -98,12 +98,12 @@ private struct SegmentGlance {
 
     var status: NodeStatus.Segment {
         let (id, layers) = (segment.id, segment.layers.statistics)
-        let layered = segment.layers.layeredLSN
         return NodeStatus.Segment(
             volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
-            layered: layered.value, layers: layers.layers, bytes: Int64(layers.bytes),
+            layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
             promised: promised.value, epoch: epoch.value, membership: membership.epoch.value,
-            isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable || layered < floor ? true : nil,
+            isMember: isMember, sets: membership.sets,
+            isUnavailable: isUnavailable || segment.lacksLayers(below: floor) ? true : nil,
             lastGroup: map.lazy.map(\.group.value).max())
     }
 }
