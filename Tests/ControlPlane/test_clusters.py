@@ -450,6 +450,9 @@ def test_commands_refuse_a_name_that_was_swapped(api):
     api.wait("db_cluster_deleted", DBClusterIdentifier=shop)
     assert f"{copy}/{shop} " in api.region.command("backup", "list").stdout
     api.region.command("backup", "verify", "--cluster", f"{copy}/{shop}")
+    for command in [("backup", "verify"), ("backup", "restore", api.name())]:
+        result = api.region.command(*command, "--cluster", f"{copy}/{old}", check=False)
+        assert f"no backups of {copy}/{old}" in result.stderr, command
     restore = ("backup", "restore", api.name(), "--cluster", shop)
     assert f"may mean {copy}" in api.region.command(*restore, check=False).stderr
     api.delete(old)

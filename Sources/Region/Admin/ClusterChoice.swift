@@ -51,10 +51,7 @@ package enum ClusterChoice {
         _ name: String, among known: [Item], _ id: (Item) -> String, apiName: (Item) -> String?, noun: String,
         advice: String
     ) throws -> Item? {
-        let found = known.filter { item in
-            let (first, current) = (id(item), apiName(item) ?? id(item))
-            return name == first || name == current || name == label(first, apiName: current)
-        }
+        let found = known.filter { isName(name, of: id($0), apiName: apiName($0)) }
         guard found.count > 1 else { return found.first }
         let choices = found.map { item -> String in
             let current = apiName(item) ?? id(item)
@@ -63,6 +60,11 @@ package enum ClusterChoice {
         throw RegionError(
             "\(name) means more than one \(noun) since a rename in the API",
             remedy: "\(advice) \(choices.joined(separator: ", or "))")
+    }
+
+    /// Whether a name is the id, the name in the API, or both as `ID/API-NAME`.
+    static func isName(_ name: String, of id: String, apiName: String?) -> Bool {
+        name == id || name == apiName || name == label(id, apiName: apiName ?? id)
     }
 
     /// How a cluster or an instance is shown to an operator.

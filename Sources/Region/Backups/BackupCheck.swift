@@ -44,10 +44,9 @@ package struct BackupCheck {
             let note = try catalog.note(of: id)
             // Some may have been deleted while earlier volumes were read.
             let own = try snapshots["\(id)", default: []].filter { try catalog.snapshot($0.name) == $0 }
-            guard let name = (note ?? own.first?.cluster)?.cluster else { continue }
-            // Of `ID/API-NAME` only the id counts, because the note may be older than the rename.
-            if let cluster, cluster != name, cluster != note?.apiName, !cluster.hasPrefix("\(name)/") { continue }
-            results.append(try check(id, of: name, note, own, staging) { progress(name, $0) })
+            guard let named = note ?? own.first?.cluster else { continue }
+            if let cluster, !ClusterChoice.isName(cluster, of: named.cluster, apiName: named.apiName) { continue }
+            results.append(try check(id, of: named.cluster, note, own, staging) { progress(named.cluster, $0) })
         }
         guard results.contains(where: { $0.restorePoints > 0 || !$0.problems.isEmpty }) else {
             throw RegionError(

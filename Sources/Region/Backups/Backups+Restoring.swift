@@ -108,8 +108,9 @@ extension Backups {
     private func lostVolume(_ source: String, at time: UInt64?) throws -> VolumeID? {
         if let volume = VolumeID(text: source) { return volume }
         func isNamed(_ volume: VolumeID) throws -> Bool {
-            guard let note = try catalog.note(of: volume) else { return false }
-            return source == note.cluster || source == ClusterChoice.label(note.cluster, apiName: note.apiName)
+            // A name in the API alone selects nothing: several clusters may have had it.
+            guard let note = try catalog.note(of: volume), source != note.apiName else { return false }
+            return ClusterChoice.isName(source, of: note.cluster, apiName: note.apiName)
         }
         let named = try catalog.volumes().filter(isNamed)
             .map { (volume: $0, points: try points(of: $0)) }
