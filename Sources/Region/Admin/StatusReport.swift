@@ -90,6 +90,7 @@ package struct StatusReport: Codable, Sendable {
         /// Its name in the API; omitted if that is `id`.
         package var apiName: String?
         /// The names that its instances have in the API, by id, where they differ; omitted if none does.
+        /// They are not in `Instance`, because a stopped or locked writer has none.
         package var instanceAPINames: [String: String]?
 
         package var label: String { ClusterChoice.label(id, apiName: apiName) }

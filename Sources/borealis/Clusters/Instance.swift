@@ -52,13 +52,14 @@ extension Instance {
         }
 
         func run() throws {
-            let cluster = try target.find()
+            let clusters = try target.region.clusters()
+            let cluster = try ClusterChoice.find(target.cluster, among: clusters, \.id, apiName: \.apiName)
             let name = id ?? Self.freeName(cluster)
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
             }
             // The API would never adopt the new instance, and commands would refuse the name for both.
-            if case let other = try ClusterChoice.instance(name, in: target.region.clusters()), other != name {
+            if case let other = try ClusterChoice.instance(name, in: clusters), other != name {
                 throw RegionError("\(name) is the name of \(other) in the API", remedy: "choose another name")
             }
             var command = ClusterCommand(.ensureInstance, cluster: cluster.id, instance: name)
