@@ -187,6 +187,8 @@ def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
         try:
             with contextlib.closing(connect(api, postgres, host=at["Address"], port=at["Port"])) as client:
                 client.execute("SELECT 'last words'")
+            refusal = api.region.command("instance", "remove", name, check=False)
+            assert f"delete-db-instance --db-instance-identifier {name}" in refusal.stderr
             api.rds.delete_db_instance(DBInstanceIdentifier=name)
             until("the instance has stopped", lambda: states() in ([], ["stopped"]), 60)
         finally:

@@ -136,6 +136,13 @@ extension Instance {
                     "\(id) is the only instance of \(cluster.id)",
                     remedy: "add another one first; `aws rds delete-db-instance` and `delete-db-cluster` remove both")
             }
+            guard cluster.activityStream == nil else {
+                let apiName = cluster.instanceAPINames?[id] ?? id
+                throw RegionError(
+                    "\(cluster.label) has an activity stream, and \(id) may hold undelivered records",
+                    remedy: "use `aws rds delete-db-instance --db-instance-identifier \(apiName)`, which waits for them"
+                )
+            }
             // Removal takes several steps. Repeat the command until the last one is done.
             let end = ContinuousClock.now + .seconds(max(target.timeout, 1))
             let pacer = StatusPacer()
