@@ -20,6 +20,18 @@ import Testing
         #expect(try Self.report(cluster: #""status": "stopped", "writer": null, "isFilled": false"#).isAvailable)
     }
 
+    @Test func `a cluster is in its writer's condition, unless that still runs as a reader or commits wait`() {
+        func shown(_ phase: InstanceStatus.Phase, _ part: RoleConfiguration.Part, waits: Bool = false) -> String {
+            let conditions = StatusReport.Condition.ofWriter(phase, runningAs: part, commitsWait: waits)
+            return "\(conditions.own.rawValue) in \(conditions.cluster.rawValue)"
+        }
+        #expect(shown(.available, .reader) == "starting in starting")
+        #expect(shown(.stopped, .reader) == "stopped in starting")
+        #expect(shown(.available, .writer) == "available in available")
+        #expect(shown(.available, .writer, waits: true) == "available in waiting")
+        #expect(shown(.attaching, .writer, waits: true) == "attaching in attaching")
+    }
+
     @Test(arguments: [true, false])
     func `a paused cluster is available as soon as its endpoints are listening`(isListening: Bool) throws {
         let report = try Self.report(

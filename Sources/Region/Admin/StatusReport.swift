@@ -36,6 +36,16 @@ package struct StatusReport: Codable, Sendable {
             case .failed: self = .failed
             }
         }
+
+        /// The conditions of the instance that the metadata names as the writer, and of its cluster.
+        package static func ofWriter(
+            _ phase: InstanceStatus.Phase, runningAs part: RoleConfiguration.Part, commitsWait: Bool
+        ) -> (own: Condition, cluster: Condition) {
+            let own = Condition(phase)
+            // A reader that has been chosen in a failover still runs as one for a moment.
+            if part == .reader { return (own == .available ? .starting : own, .starting) }
+            return (own, own == .available && commitsWait ? .waiting : own)
+        }
     }
 
     package struct Cluster: Codable, Sendable {

@@ -90,14 +90,16 @@ extension Supervisor {
             let isUpgrading = isUp && record.pendingUpgrade != nil
             let rest: StatusReport.Condition? = isPaused ? .paused : isUpgrading ? .upgrading : exchange
             let absence: StatusReport.Condition = isWanted ? .starting : isGone ? .stopped : .stopping
-            let status = isLocked ? .locked : rest ?? writer.map(Self.status) ?? absence
+            let conditions = writer.map {
+                StatusReport.Condition.ofWriter($0.phase, runningAs: $0.part, commitsWait: $0.driver?.waiting != nil)
+            }
+            let status: StatusReport.Condition = isLocked ? .locked : rest ?? conditions?.cluster ?? absence
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
             // Proxies keep their clients while a writer is paused, silent or restarting, so they need its address.
             var shown: StatusReport.Instance? =
                 isUp && !isLocked
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
-            // A reader that has just been chosen is about to restart as the writer.
-            if writer?.part == .reader, shown?.state == .available { shown?.state = .starting }
+            if let conditions { shown?.state = conditions.own }
             let hasFormerData: Bool? = try setup.metadata.beforeExchange(record).map { _ in true }
             var apiNames: [String: String] = [:]
             for instance in own { apiNames[instance.id] = instance.apiName }
@@ -152,13 +154,6 @@ extension Supervisor {
             class: record.flatMap { $0.instanceClass.isEmpty ? nil : $0.instanceClass },
             endedByItself: status?.endedByItself == true ? true : nil, isCacheEncrypted: status?.isCacheEncrypted,
             hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS)
-    }
-
-    private static func status(_ writer: InstanceStatus) -> StatusReport.Condition {
-        // A reader that has been chosen in a failover still runs as one for a moment.
-        guard writer.part != .reader else { return .starting }
-        if writer.phase == .available && writer.driver?.waiting != nil { return .waiting }
-        return StatusReport.Condition(writer.phase)
     }
 
     private func reason(_ writer: InstanceStatus?, _ record: ClusterRecord) -> String? {
