@@ -127,6 +127,8 @@ def test_the_data_plane_serves_and_fails_over(api, pair):
 @pytest.mark.long
 def test_an_earlier_request_still_completes(api, pair):
     """A reader requested just before the control plane goes down exists once the control plane is back."""
+    with contextlib.closing(connect(api.cluster(pair)["Endpoint"])) as connection:
+        connection.execute("CREATE TABLE earlier AS SELECT 1 n")
     api.rds.create_db_instance(
         DBInstanceIdentifier=f"{pair}-3", DBClusterIdentifier=pair, Engine="aurora-postgresql",
         DBInstanceClass="db.r6g.large")
@@ -134,4 +136,4 @@ def test_an_earlier_request_still_completes(api, pair):
         until("the control plane is killed twice", lambda: len(killed) > 1, 60)
     api.wait_answers()
     api.wait("db_instance_available", DBInstanceIdentifier=f"{pair}-3")
-    assert ask(api.instance(f"{pair}-3")["Endpoint"]["Address"], "SELECT count(*) > 0 FROM load") is True
+    assert ask(api.instance(f"{pair}-3")["Endpoint"]["Address"], "SELECT n FROM earlier") == 1
