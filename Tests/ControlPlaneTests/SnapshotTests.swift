@@ -132,6 +132,7 @@ import Testing
     @Test func `each day that can be restored has an automated snapshot`() async throws {
         // From Friday, 04:00, to Sunday, 04:00; backup windows begin at 03:00.
         let (friday, day) = (Date(timeIntervalSince1970: 1_795_752_000), 86400.0)
+        _ = try await fixture.perform("ModifyDBCluster", ["DBClusterIdentifier": "c", "BackupRetentionPeriod": 2])
         await plane.backUp("c", from: friday, to: friday + 2 * day)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
         let found = try await fixture.perform("DescribeDBClusterSnapshots", ["SnapshotType": "automated"])
@@ -380,6 +381,21 @@ import Testing
             "RestoreDBClusterToPointInTime",
             ["DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c", "RestoreType": "", "RestoreToTime": told])
         #expect(state.clusters["d"]?.origin == .backups(of: "c", at: earliest))
+    }
+
+    @Test func `an idle cluster's restorable times end with the retention period`() async throws {
+        let (latest, day) = (Date(timeIntervalSince1970: 1_700_000_000), 86400.0)
+        await plane.backUp("c", from: latest - 10 * day, to: latest)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
+        let found = try await fixture.perform("DescribeDBClusters", ["DBClusterIdentifier": "c"])
+        let told = try #require(found["DBClusters"]?.list?.first?["EarliestRestorableTime"])
+        #expect(told == AWSValue.timestamp(Timestamp(seconds: 1_699_913_600)))
+        let snapshots = try await fixture.perform("DescribeDBClusterSnapshots", ["SnapshotType": "automated"])
+        #expect(snapshots["DBClusterSnapshots"]?.list?.count == 1)
+        _ = try await fixture.perform(
+            "RestoreDBClusterToPointInTime",
+            ["DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c", "RestoreToTime": told])
+        #expect(state.clusters["d"]?.origin == .backups(of: "c", at: latest - day))
     }
 
     // MARK: - Backups

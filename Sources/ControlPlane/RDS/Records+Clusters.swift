@@ -129,7 +129,16 @@ package struct ClusterRecord: StateRecord {
 
 extension ClusterRecord {
     /// The times that clients can restore. A backtrack or an upgrade resets them.
-    var restoreWindow: RestoreWindow? { restorable?.isSuperseded == true ? nil : restorable }
+    ///
+    /// The backups of an idle cluster reach back beyond the retention period. It is counted from the newest backup, so
+    /// that the earliest time is still valid when a client passes it back.
+    var restoreWindow: RestoreWindow? {
+        guard var window = restorable, window.isSuperseded != true else { return nil }
+        // The newest backup is in the future if the clock was ahead.
+        let end = min(window.latest, Date.now)
+        window.earliest = max(window.earliest, end.addingTimeInterval(-86400 * Double(max(1, backupRetentionDays))))
+        return window
+    }
 }
 
 /// The desired state of a DB instance.
