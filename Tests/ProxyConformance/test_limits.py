@@ -138,6 +138,21 @@ def test_a_backend_that_is_outdated_before_it_is_ready_is_not_used(limited):
         assert shown.result().fetchone() == ("6MB",)
 
 
+@pytest.mark.long
+def test_an_initial_query_that_hangs_is_cancelled_and_frees_its_slot(limited):
+    cluster = limited()
+    hanging = "timeout_seconds: 1, init_query: SELECT pg_advisory_xact_lock(816)"
+    waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    with cluster.connect() as c, cluster.connect(port=cluster.primary.port) as gate:
+        gate.execute("SELECT pg_advisory_lock(816)")
+        cluster.reconfigure(cluster.config.read_text().replace("timeout_seconds: 15", hanging))
+        with pytest.raises(psycopg.OperationalError):
+            c.execute("SELECT 1")
+        assert until(lambda: gate.execute(waiting).fetchone()[0], 5)
+        assert until(lambda: not gate.execute(waiting).fetchone()[0], 30)
+        assert all(pool["opening"] == "0" for pool in cluster.show("pools"))
+
+
 def flood(raw, message):
     """Sends the same data repeatedly without reading responses, until no more is accepted."""
     many, sent = message * 10_000, 0

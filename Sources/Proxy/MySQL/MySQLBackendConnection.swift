@@ -45,6 +45,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     private(set) var isReadOnly = false
     private var setup = Setup.session
     private let isSplit: Bool
+    private let credentials: BackendCredentials
     /// What to run once per group for the greeting's sake. Whoever configures the initial query must not get the
     /// privileges of the monitor's account, so all of it runs only under a login that clients have.
     private let trialQuery: String?
@@ -59,6 +60,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     ) {
         self.owner = owner
         isSplit = key.isSplit
+        credentials = key.credentials
         let initQuery = group.shared.greeting == nil ? group.configuration.pool.initQuery : nil
         trialQuery = initQuery.flatMap {
             group.authenticator.allCredentials.contains(key.credentials) ? $0 : MySQLGreeting.statusSettings(in: $0)
@@ -184,6 +186,14 @@ extension MySQLBackendConnection {
 
     func run(_ statement: String) {
         if let session { send(session.beginStatement(statement)) }
+    }
+
+    func abort() {
+        if let session {
+            let login = group.authenticator.current(credentials)
+            MySQLKill.send("KILL QUERY \(session.connectionID)", to: target, as: login, group: group) { _ in }
+        }
+        close()
     }
 
     /// A single command rolls back an open transaction and clears the other session state.

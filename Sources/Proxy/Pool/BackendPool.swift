@@ -56,7 +56,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         /// Clears the session state that clients left, which also undoes the initial query.
         case reset
         /// The initial query; a new connection is not in the machine yet.
-        case initialise(isNew: Bool)
+        case initialise(isNew: Bool, since: Int64)
     }
 
     init(key: PoolKey, group: GroupContext) {
@@ -339,7 +339,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     private func initialise(_ connection: Backend, isNew: Bool) {
         guard let initQuery else { return prepared(connection, isNew: isNew) }
-        preparations[connection.id] = .initialise(isNew: isNew)
+        preparations[connection.id] = .initialise(isNew: isNew, since: Uptime.now())
         connection.run(initQuery)
     }
 
@@ -401,7 +401,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     func backendQuiet(_ connection: Backend) {
         guard let preparation = preparations[connection.id] else { return }
-        if case .initialise(let isNew) = preparation {
+        if case .initialise(let isNew, _) = preparation {
             if let error = connection.ownError {
                 group.logger.error("initial query failed", metadata: ["error": "\(error)"])
             }
@@ -426,7 +426,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         guard connections.removeValue(forKey: connection.id) != nil else { return }
         giveBackPlace(connection)
         if connection.saidGoodbye || connection.client != nil { group.alarm() }
-        if case .initialise(isNew: true)? = preparations.removeValue(forKey: connection.id) {
+        if case .initialise(isNew: true, since: _)? = preparations.removeValue(forKey: connection.id) {
             machine.openFailed()
             retryLater()
         } else if !machine.lostIdle(connection.id) {
@@ -446,6 +446,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             // After a second, a transaction or statement is as unlikely to end soon as a pin.
             if client.isPinned || connection.ticksLent * LoopContext.tickMilliseconds > 1_000 { held += 1 }
         }
+        closeHung(now)
         if machine.waiting > 0 {
             for id in machine.expire(now: now) {
                 guard let entry = waiters.removeValue(forKey: id) else { continue }
@@ -456,6 +457,20 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         yieldPlaces(now)
         for client in lingering.values where client.lingeredLongEnough(now) { client.stopLingering() }
+    }
+
+    /// Frees the slots of connections whose initial query takes longer than any client waits.
+    private func closeHung(_ now: Int64) {
+        // With a short borrow timeout, a slow query must still get to finish for later clients.
+        let limit = max(machine.limits.borrowTimeout, 10_000_000_000)
+        for (id, preparation) in preparations {
+            guard case .initialise(_, let since) = preparation, now - since > limit, let connection = connections[id]
+            else { continue }
+            group.logger.error("initial query timed out", metadata: ["target": "\(connection.target)"])
+            // At once: closing TLS takes a while, and a late answer must not put the connection into the pool.
+            backendClosed(connection)
+            connection.abort()
+        }
     }
 
     func trim(_ now: Int64) {

@@ -72,6 +72,8 @@ protocol PooledBackend: AnyObject {
 
     func open(on loop: any EventLoop)
     func close()
+    /// Closes the connection and cancels its statement, which would otherwise keep its session on the server.
+    func abort()
     /// Runs an internal statement, then calls the owner's `backendQuiet`.
     func run(_ statement: String)
     func reset(rollBack: Bool, discard: Bool)

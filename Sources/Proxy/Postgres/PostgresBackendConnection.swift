@@ -109,6 +109,14 @@ extension PostgresBackendConnection {
         if let session { send(session.beginStatement(statement)) }
     }
 
+    func abort() {
+        if let session, !session.secret.isEmpty {
+            _ = CancelSender.send(
+                to: target, processID: session.processID, secret: session.secret, on: group.loop.eventLoop)
+        }
+        close()
+    }
+
     func reset(rollBack: Bool, discard: Bool) {
         guard let session else { return }
         if rollBack { send(session.beginStatement("ROLLBACK")) }
