@@ -52,6 +52,12 @@ actor RunningProxy {
         }
         router.attach(loops)
         let loops = self.loops
+        for loop in loops {
+            let others = loops.filter { $0.eventLoop !== loop.eventLoop }
+            loop.eventLoop.execute {
+                for group in loop.value.groups { group.otherLoops = others }
+            }
+        }
         // The monitors run on the first loop and publish to the others.
         try await loops[0].eventLoop.submit { RunningProxy.startMonitors(loops) }.get()
         for (place, context) in try contexts(configuration) {

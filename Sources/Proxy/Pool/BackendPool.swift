@@ -134,6 +134,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         case .wait(let open):
             waiters[client.id] = (client, settings, now)
             if open { openMore(now) }
+            // Only the first client of a part without connections: a busy part must not wake other loops all the time.
+            if open, connections.isEmpty, machine.waiting == 1 { wakeOtherLoops() }
             if let (_, idler) = lingering.first { idler.stopLingering() }
         case .refuse: client.borrowFailed(.tooManyWaiting)
         }
@@ -218,6 +220,17 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     private func giveBackPlace(_ connection: Backend) {
         group.shared.budget.giveBack(for: part, on: connection.target.description)
+        wakeOtherLoops()
+    }
+
+    /// Without this, a slot would wait for a tick of the loop that has it, and then for one of the loop that needs it.
+    private func wakeOtherLoops() {
+        if group.shared.budget.isTight { group.rebalanceOnOtherLoops(key) }
+    }
+
+    func rebalance(_ now: Int64) {
+        openMore(now)
+        yieldPlaces(now)
     }
 
     private var isTight: Bool { isOverLimit || group.shared.budget.isTight }

@@ -4,7 +4,7 @@ internal import ClientText
 import ProxyCore
 
 /// What makes two connections of one group interchangeable.
-struct PoolKey: Hashable {
+struct PoolKey: Hashable, Sendable {
     var role: ProxyConfiguration.Role
     var credentials: BackendCredentials
     /// PostgreSQL: the database. MySQL, where a connection can change it: empty, or "-" for clients that have none.
@@ -37,6 +37,8 @@ protocol ConnectionPool: AnyObject {
     var perTarget: [ProxyConfiguration.Address: ProxyMetrics] { get }
     func tick(_ now: Int64)
     func trim(_ now: Int64)
+    /// Takes the slots that are free for waiting clients, and gives up spare ones that others need.
+    func rebalance(_ now: Int64)
     func connectionCount(_ target: ProxyConfiguration.Address) -> Int
     func topologyChanged()
     /// Applies the group's new settings. `renewing` means that the existing connections must be replaced.

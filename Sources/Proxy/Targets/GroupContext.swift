@@ -19,6 +19,8 @@ final class GroupContext {
     /// Wakes the group's monitor, wherever it runs.
     var alarm: () -> Void = {}
     var monitor: (any TopologyWatch)?
+    /// Empty once this loop has stopped.
+    var otherLoops: [NIOLoopBound<LoopContext>] = []
 
     private var settings: GroupSettings
     var configuration: ProxyConfiguration.Group { settings.configuration }
@@ -57,6 +59,18 @@ final class GroupContext {
         let pool = BackendPool<Backend>(key: key, group: self)
         pools[key] = pool
         return pool
+    }
+
+    /// Has the other loops' parts of a pool consult the budget now, instead of at their next tick.
+    func rebalanceOnOtherLoops(_ key: PoolKey) {
+        let shared = self.shared
+        for other in otherLoops {
+            other.eventLoop.execute {
+                for group in other.value.groups where group.shared === shared {
+                    group.pools[key]?.rebalance(Uptime.now())
+                }
+            }
+        }
     }
 
     func update(_ topology: Topology) {
@@ -130,6 +144,7 @@ final class GroupContext {
     }
 
     func stop() {
+        otherLoops = []
         monitor?.stop()
         for pool in pools.values { pool.closeAll() }
     }
