@@ -31,6 +31,8 @@ struct FilePaths {
         }
         return paths[file]
     }
+
+    mutating func forget(_ file: FileID) { paths[file] = nil }
 }
 
 extension VolumeDriver {
@@ -59,8 +61,15 @@ extension VolumeDriver {
         return files.sorted { $0.id < $1.id }
     }
 
-    func path(of file: FileID, _ ring: Ring) -> String? {
-        filePaths.withLock { $0.path(of: file) { cachedFiles(ring) } }
+    /// Opens a cache file by its id. If its known path is stale, as after a rename, looks for it again.
+    func openCached(_ file: FileID, _ ring: Ring) -> (descriptor: Int32, file: Ring.File)? {
+        for _ in 0..<2 {
+            let path: String? = filePaths.withLock { $0.path(of: file) { cachedFiles(ring) } }
+            guard let path else { return nil }
+            if let opened = openCached(path, file, ring) { return opened }
+            filePaths.withLock { $0.forget(file) }
+        }
+        return nil
     }
 
     /// Opens a cache file with the engine's permissions. Nil if the path now names a different file.

@@ -75,8 +75,7 @@ extension VolumeDriver {
     }
 
     private func fetch(_ chunk: Hints.Chunk, _ ring: Ring) {
-        guard let path = path(of: chunk.file, ring), let (fd, file) = openCached(path, chunk.file, ring)
-        else { return }
+        guard let (fd, file) = openCached(chunk.file, ring) else { return }
         defer { close(fd) }
         guard let bytes = fetchAhead([chunk.offset], of: file, fd, ring), bytes > 0 else { return }
         core.withLock { core in

@@ -77,9 +77,7 @@ extension VolumeDriver {
             return (ring, next.id, next.offset)
         }
         guard let work, !work.ring.isFetchAwaited, core.withLock({ $0.hintsUnderWay == 0 }) else { return false }
-        guard let path = path(of: work.file, work.ring),
-            let (fd, file) = openCached(path, work.file, work.ring)
-        else {
+        guard let (fd, file) = openCached(work.file, work.ring) else {
             core.withLock { $0.prefetch.forget(work.file) }
             return true
         }

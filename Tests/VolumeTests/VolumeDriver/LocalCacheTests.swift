@@ -238,6 +238,22 @@ import VolumeDriver
         }
     }
 
+    @Test func `a file is still read ahead after it is renamed`() throws {
+        try withFiles { _, root, ringPath in
+            let ring = try EngineRing(mapping: ringPath)
+            defer { ring.unmap() }
+            // The first hint makes the driver note all paths.
+            ring.hint(at: 2)
+            try until { FileManager.default.contents(atPath: root + "/second") == Data("second".utf8) }
+            try #require(rename(root + "/inner/first", root + "/moved") == 0)
+            try until {
+                // A hint is dropped if the files were listed a moment ago.
+                ring.hint(at: 1)
+                return FileManager.default.contents(atPath: root + "/moved") == Data("first".utf8)
+            }
+        }
+    }
+
     /// Runs `body` with a cold cache of `inner/first` and `second`, each of which contains its own name.
     private func withFiles(
         owner: Int32? = nil, configure: (inout DriverConfiguration) -> Void = { _ in },
