@@ -115,6 +115,21 @@ def test_a_reader_is_added_under_load_and_removed(region, capsys):
 
 
 @pytest.mark.long
+def test_a_writer_whose_reader_is_half_removed_is_not_removed(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--readers", 1)
+    # What an interrupted `instance remove` leaves.
+    assert region.perform("ensureInstance", cluster="demo", instance="demo-2", isRunning=False)
+    region.wait("the reader has stopped", lambda status: region.cluster(status)["readers"][0]["state"] == "stopped")
+    refusal = region.command("instance", "remove", "demo-1", check=False)
+    assert "only running instance" in refusal.stderr, refusal.stdout
+    region.command("instance", "add")
+    for name in "demo-1", "demo-2":
+        region.command("instance", "remove", name)
+    assert wait_all(region, 1)["writer"]["id"] == "demo-3"
+
+
+@pytest.mark.long
 def test_a_reader_starts_from_the_settings_that_the_api_gave_the_writer(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()

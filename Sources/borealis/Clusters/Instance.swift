@@ -136,6 +136,11 @@ extension Instance {
                     "\(id) is the only instance of \(cluster.id)",
                     remedy: "add another one first; `aws rds delete-db-instance` and `delete-db-cluster` remove both")
             }
+            // An interrupted removal leaves a reader stopped, and that cannot take over.
+            if cluster.writer?.id == id, cluster.readers.allSatisfy({ $0.state == .stopped || $0.state == .stopping }) {
+                throw RegionError(
+                    "\(id) is the only running instance of \(cluster.id)", remedy: "add another one first")
+            }
             guard cluster.activityStream == nil else {
                 let apiName = cluster.instanceAPINames?[id] ?? id
                 throw RegionError(
