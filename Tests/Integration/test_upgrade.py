@@ -149,6 +149,17 @@ def test_a_subscriber_misses_nothing_in_a_failed_upgrade(make_region, region, ne
 
 
 @pytest.mark.long
+def test_a_repeated_command_does_not_take_a_running_upgrade_for_done(region, older, newer):
+    with region.connect() as connection:
+        connection.execute("BEGIN; PREPARE TRANSACTION 'undecided'")
+    region.command("upgrade", "--to", newer.major, "--timeout", 0)
+    with pytest.raises(Failed, match="is already upgrading"):
+        region.command("upgrade", "--to", newer.major)
+    until("the upgrade has failed", lambda: region.cluster()["upgrade"].get("failure"))
+    check(region, older, wait_all(region, 1)["writer"]["url"])
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("victim", ["storage", "supervisor"])
 def test_an_interrupted_conversion_is_undone(region, older, newer, victim):
     region.command("upgrade", "--to", newer.major, "--timeout", 0)

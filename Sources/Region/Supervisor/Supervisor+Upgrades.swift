@@ -65,6 +65,12 @@ extension Supervisor {
                 "\(cluster.id) runs the installed version of \(cluster.engine.title)",
                 remedy: "upgrade the package, and restart the region")
         }
+        // The record has the new version already, but the conversion may yet fail.
+        guard cluster.pendingUpgrade == nil else {
+            throw RegionError(
+                "\(cluster.id) is already upgrading",
+                remedy: "wait until `borealis status` says available, and check its version there")
+        }
         guard let to = wanted, to > from else {
             throw RegionError("\(cluster.id) already has version \(from)", remedy: "choose a newer major version")
         }
