@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Recovering a lost region: the likely mistakes are harmless, or get an error whose remedy works."""
 
+import contextlib
 import json
 import re
 import shutil
+import sqlite3
 
 import psycopg
 import pytest
@@ -66,6 +68,17 @@ def test_the_listed_times_of_a_single_backup_can_be_restored(make_region):
     region.up("--no-demo")
     latest = re.search(r"^demo +\S+ +(\S+)", region.command("backup", "list").stdout, re.MULTILINE)[1]
     check_restore(region, "new", "--cluster", "demo", "--time", latest)
+
+
+def test_an_interrupted_first_start_does_not_hide_the_lost_cluster(old, make_region, store):
+    region = heir_of(old, make_region, store)
+    region.up()
+    region.down()
+    # As if it had been killed just after creating the metadata.
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as metadata, metadata:
+        assert metadata.execute("DELETE FROM setting WHERE name = 'clustersRemoved'").rowcount == 1
+    region.up()
+    check_restore(region, "new", "--cluster", "demo")
 
 
 def test_a_new_cluster_does_not_hide_the_lost_one(old, make_region, store):

@@ -69,8 +69,11 @@ struct RegionSetup {
         // Discard clones that were in progress when the region stopped.
         try metadata.giveUp(nil)
         let known = try metadata.clusters()
-        // An empty default cluster would hide the backups of the lost region's.
-        if isNew, options.keyring != nil { try metadata.set(Self.removedSetting, to: RegionDefaults.cluster) }
+        // An empty default cluster would hide the backups of the lost region's. An interrupted first start has left
+        // metadata, so `isNew` does not tell.
+        if known.isEmpty, options.keyring != nil {
+            try metadata.set(Self.removedSetting, to: RegionDefaults.cluster)
+        }
         // Create no default cluster if other clusters exist or the user has removed it.
         let isUnused = try known.isEmpty && metadata.setting(Self.removedSetting) == nil
         let usual = isUnused ? Self.firstClusters : Set(known.filter { !$0.isManaged }.map(\.engine))
