@@ -119,7 +119,7 @@ package struct FileAuthenticator: Sendable {
     package func password(user: String) -> Secret? { entries[user]?.password }
 }
 
-/// Access keys from the configuration file. Temporary keys are not known here: a session token is refused.
+/// Access keys from the configuration file. Temporary keys are derived from them (`KeySession`).
 private struct ConfiguredKeys: AccessKeyProvider {
     let keys: [String: ProxyConfiguration.IAM.Key]
 

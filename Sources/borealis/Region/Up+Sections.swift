@@ -115,7 +115,7 @@ extension Up {
         var layout: Layout?
         @Option(
             help: ArgumentHelp(
-                "The size of a protection group, such as 64M. Set when the region is created. Default: 10G.",
+                "The size of a protection group in new volumes, such as 64M. Not remembered. Default: 10G.",
                 valueName: "bytes"))
         var groupBytes: ByteCount?
         @Option(
