@@ -131,6 +131,18 @@ import X509
         }
     }
 
+    @Test(arguments: [3280.0, 3290.0])
+    func `an expiry is announced from the last year until a start renews it`(daysAgo: Double) throws {
+        try Self.withDirectory { directory in
+            _ = try LocalAuthority(directory: directory) { Date(timeIntervalSinceNow: -daysAgo * 86400) }
+            let running = try LocalAuthority(existingIn: directory).nearExpiry
+            let restarted = try LocalAuthority(directory: directory).nearExpiry
+            let isLastYear = daysAgo > 3285
+            #expect((running != nil) == isLastYear)
+            #expect(restarted == nil)
+        }
+    }
+
     private struct Keys: VolumeKeySource {
         func dataKey(volume: VolumeID) throws -> SymmetricKey { SymmetricKey(size: .bits256) }
     }

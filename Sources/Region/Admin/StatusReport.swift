@@ -250,6 +250,8 @@ package struct StatusReport: Codable, Sendable {
     package var failedDisks: [String: String]?
     /// Why copies of the metadata are out of date, by storage process; omitted if none is known to be.
     package var staleCopies: [String: String]?
+    /// When the region's certificate authority expires, in ISO 8601; omitted until its last year.
+    package var authorityExpiry: String?
 
     /// Connection commands for local and remote clients: each cluster's endpoints, the writer's first.
     package var clientLines: [(cluster: String, lines: [String])] {

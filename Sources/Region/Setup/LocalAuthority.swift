@@ -128,6 +128,9 @@ package struct LocalAuthority {
     var validFrom: Date { certificate.notValidBefore }
     var validTill: Date { certificate.notValidAfter }
 
+    /// When the authority expires, once a start would renew it.
+    package var nearExpiry: Date? { Self.isDue(certificate, now: now()) ? validTill : nil }
+
     private static func newName() throws -> DistinguishedName {
         try DistinguishedName {
             OrganizationName("Borealis")

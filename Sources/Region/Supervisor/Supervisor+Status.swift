@@ -26,6 +26,7 @@ extension Supervisor {
             faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks,
             staleCopies: setup.copies.troubles.withLock { $0.isEmpty ? nil : $0 })
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
+        report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
         return report
     }
 

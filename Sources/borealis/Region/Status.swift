@@ -39,6 +39,11 @@ struct Status: ParsableCommand {
         for (role, trouble) in (report.staleCopies ?? [:]).sorted(by: <) {
             warn("the copy of the metadata at \(role) is out of date: \(trouble)")
         }
+        if let expiry = report.authorityExpiry {
+            warn(
+                "the region's certificates expire at \(expiry): to renew them, run `borealis down` and `borealis up`, "
+                    + "then give clients the new tls/authority.pem, and any hosts their new invitations")
+        }
         let supervisor = report.processes.first { $0.role == "supervisor" }?.pid
         if let supervisor, Executable.differs(from: supervisor) {
             warn("the region is running another build of borealis: to switch, run `borealis down`, then `borealis up`")
