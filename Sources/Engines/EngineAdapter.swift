@@ -50,6 +50,8 @@ package protocol EngineAdapter: Sendable {
     /// The logs of the running engine and of the program that fills a volume.
     var logFile: String { get }
     var creationLogFile: String { get }
+    /// The path of the engine's Unix socket.
+    var socket: String { get }
 
     /// Where an engine launched with these settings records client activity; nil if it records none.
     var activity: ActivitySource? { get }
@@ -113,6 +115,11 @@ package protocol EngineAdapter: Sendable {
 
 extension EngineAdapter {
     package var dataDirectory: String { settings.engine.dataDirectory }
+
+    /// The path of the engine's socket or mailbox, if it does not exist.
+    package var missingSocket: String? {
+        [socket, EngineSettings.mailbox(in: settings.directory)].first { EngineFile.isMissing($0) }
+    }
 
     /// An empty file that shows that a volume has been converted to this version.
     package func upgradeMark(in root: String) -> String { "\(root)/upgraded-to-\(settings.majorVersion ?? 0)" }

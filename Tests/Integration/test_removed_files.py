@@ -4,6 +4,7 @@
 import pathlib
 import shutil
 
+import psycopg
 import pytest
 
 from harness.region import PG_BIN, kill, until
@@ -72,3 +73,16 @@ def test_a_missing_certificate_is_reported_with_a_remedy_that_works(make_region)
     region.down()
     region.up()
     region.wait_nodes()
+
+
+def test_an_engine_whose_socket_is_deleted_restarts(make_region):
+    region = started(make_region, "compact")
+    run = region.directory / "instances/demo-1/engine/run"
+    [url] = [endpoint["url"] for endpoint in region.cluster()["endpoints"] if endpoint["kind"] == "writer"]
+    for pattern in ("clients", ".s.PGSQL.*[0-9]"):
+        engine = region.writer_pid()
+        (path,) = run.glob(pattern)
+        path.unlink()
+        region.wait_engine(other_than=engine)
+        assert path.is_socket()
+        psycopg.connect(url, connect_timeout=30).close()

@@ -42,7 +42,7 @@ package struct MariaEngine: EngineAdapter {
 
     private var runDirectory: String { "\(settings.directory)/run" }
     private var temporaryDirectory: String { "\(settings.directory)/tmp" }
-    private var socket: String { "\(runDirectory)/mariadb.sock" }
+    package var socket: String { "\(runDirectory)/mariadb.sock" }
     private var pidFile: String { "\(runDirectory)/mariadb.pid" }
     private var pluginDirectory: String { "\(settings.directory)/plugins" }
     private var optionFile: String { "\(settings.directory)/my.cnf" }

@@ -151,7 +151,7 @@ package struct PostgresEngine: EngineAdapter {
 
     package func statements(after old: [String: String]) -> [String] { [] }
 
-    private var socket: String { Self.socket(in: socketDirectory, port: settings.port) }
+    package var socket: String { Self.socket(in: socketDirectory, port: settings.port) }
 
     /// postgresql.org/docs/15/libpq-pgpass.html
     private var sourcePasswordFile: String { "\(settings.directory)/source-password" }

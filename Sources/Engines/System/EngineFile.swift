@@ -48,6 +48,14 @@ package enum EngineFile {
         return LocalSocket.connect("/proc/self/fd/\(place)", timeoutMilliseconds: timeoutMilliseconds)
     }
 
+    /// Whether a path such as `connect` takes is known not to exist. Follows no symlink either.
+    static func isMissing(_ path: String) -> Bool {
+        let place = bx_open_place(path)
+        guard place >= 0 else { return errno == ENOENT }
+        close(place)
+        return false
+    }
+
     /// Removes files with only the account's permissions: any directory on the path may have been replaced by a
     /// symlink.
     package static func remove(_ paths: [String], of account: EngineAccount?) {

@@ -30,6 +30,7 @@ extension InstanceRunner {
         var hasShim = false
         while process.poll() == nil {
             endIfStuck(process)
+            if endIfUnreachable(process) { return }
             switch engine.readiness(root: attachment.root, timeoutMilliseconds: 5000) {
             case .ready:
                 guard hasShim || !ignoresShim(process, ring: attachment.ringPath) else { return abandonWithoutShim() }
@@ -79,6 +80,20 @@ extension InstanceRunner {
             metadata: ["instance": "\(role.id)", "pid": "\(producer)"])
         process.signal(SIGKILL)
         process.wait()
+    }
+
+    /// Shuts a serving engine down if one of its sockets was deleted, because it creates them only at its start.
+    /// Returns whether it did.
+    private func endIfUnreachable(_ process: ChildProcess) -> Bool {
+        let isServing = state.withLock { state in
+            // An engine that is shutting down removes its socket itself.
+            state.process === process && state.phase == .available && !state.dropsCache && !state.tending.isRestarting
+        }
+        guard isServing, let path = engine.missingSocket else { return false }
+        logger.warning(
+            "a socket is gone: restarting the engine", metadata: ["instance": "\(role.id)", "path": "\(path)"])
+        process.signal(engine.stopSignal)
+        return true
     }
 
     /// Monitors a healthy engine for five seconds, checking each second that it still waits for commits to be durable.
