@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """`volume export`: a stock server starts from the exported files, without Borealis."""
 
+import contextlib
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import tarfile
@@ -79,15 +81,21 @@ def test_a_second_export_to_the_same_file_is_refused(region):
     archive = region.directory.parent / "twice.tar"
     part = archive.with_suffix(".tar.part")
     first = subprocess.Popen([BOREALIS, "volume", "export", archive, "--data", region.directory])
+
+    def has_written():
+        with contextlib.suppress(FileNotFoundError):
+            return any(file.readlink().parent == archive.parent.resolve() and file.stat().st_size
+                       for file in pathlib.Path(f"/proc/{first.pid}/fd").iterdir())
     try:
-        until("the export has begun", lambda: part.exists() and part.stat().st_size, 60, pause=0.001)
+        until("the export has begun", has_written, 60, pause=0.001)
         first.send_signal(signal.SIGSTOP)
         second = region.command("volume", "export", archive, check=False)
         assert second.returncode != 0 and "another export" in second.stderr
     finally:
         first.kill()
         first.wait()
-    # What a killed export has left is no obstacle.
+    # What a killed export has left holds no data, and is no obstacle.
+    assert part.stat().st_size == 0
     report = json.loads(region.command("volume", "export", archive, "--json").stdout)
     assert archive.stat().st_size == report["bytes"] and not part.exists()
 

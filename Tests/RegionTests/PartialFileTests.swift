@@ -22,10 +22,22 @@ import Testing
                     try FileHandle(fileDescriptor: part.descriptor, closeOnDealloc: false).write(contentsOf: content)
                     try part.finish(as: name)
                     #expect(FileManager.default.contents(atPath: name) == content)
+                    try FileManager.default.removeItem(atPath: name)
                 }
             } catch { Issue.record(error) }
         }
         #expect(!files.fileExists(atPath: "\(place)/part"))
+    }
+
+    @Test func `content has no name until it is finished`() throws {
+        defer { try? files.removeItem(atPath: directory) }
+        let created = try PartialFile.create("\(directory)/part")
+        guard let part = created else { throw CocoaError(.fileWriteUnknown) }
+        let content = Data("secret".utf8)
+        try FileHandle(fileDescriptor: part.descriptor, closeOnDealloc: false).write(contentsOf: content)
+        #expect(files.contents(atPath: "\(directory)/part") == Data())
+        try part.finish(as: "\(directory)/whole")
+        #expect(files.contents(atPath: "\(directory)/whole") == content)
     }
 
     @Test func `a leftover is replaced, but a file that is being written is not`() throws {

@@ -6,20 +6,32 @@ internal import Glibc
 
 /// A private file that one process at a time writes under a temporary name. It is removed unless it is finished.
 ///
-/// The name is only renamed or removed by the holder of an flock(2) on the file that it refers to.
+/// The name is only renamed or removed by the holder of an flock(2) on the file that it refers to. Where the file
+/// system allows, that file stays empty and the content goes to one without a name, which a killed process cannot leave
+/// behind.
 package final class PartialFile {
-    package let descriptor: Int32
-    private let path: String
-    private var isFinished = false
+    /// `O_TMPFILE`, which Swift's Glibc lacks.
+    private static let unnamedFlag: Int32 = 0o20_000_000 | O_DIRECTORY
 
-    private init(_ descriptor: Int32, path: String) {
-        self.descriptor = descriptor
+    private let named: Int32
+    private let unnamed: Int32?
+    private let path: String
+    private var isRenamed = false
+
+    package var descriptor: Int32 { unnamed ?? named }
+
+    private init(_ named: Int32, path: String) {
+        let parent = (path as NSString).deletingLastPathComponent
+        let fd = open(parent.isEmpty ? "." : parent, PartialFile.unnamedFlag | O_WRONLY | O_CLOEXEC, 0o600)
+        unnamed = fd >= 0 ? fd : nil
+        self.named = named
         self.path = path
     }
 
     deinit {
-        if !isFinished { unlink(path) }
-        close(descriptor)
+        if !isRenamed { unlink(path) }
+        if let unnamed { close(unnamed) }
+        close(named)
     }
 
     /// Creates the file, in place of any that a killed process has left. Returns nil if another process is writing it.
@@ -47,10 +59,16 @@ package final class PartialFile {
         return nil
     }
 
-    /// Flushes the file and gives it its final name.
+    /// Flushes the file and gives it its final name, which must be unused.
     package func finish(as name: String) throws {
-        guard fsync(descriptor) == 0, rename(path, name) == 0 else { throw Self.failure(errno, name) }
-        isFinished = true
+        guard fsync(descriptor) == 0 else { throw Self.failure(errno, name) }
+        if let unnamed {
+            let result = linkat(AT_FDCWD, "/proc/self/fd/\(unnamed)", AT_FDCWD, name, AT_SYMLINK_FOLLOW)
+            guard result == 0 else { throw Self.failure(errno, name) }
+        } else {
+            guard rename(path, name) == 0 else { throw Self.failure(errno, name) }
+            isRenamed = true
+        }
     }
 
     private static func failure(_ code: Int32, _ path: String) -> RegionError {
