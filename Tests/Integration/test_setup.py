@@ -14,6 +14,7 @@ import sys
 
 import pytest
 
+from harness.cluster import remove
 from harness.image import FullDisk
 from harness.refusal import refuse
 from harness.region import Region, free_port, is_alive, until
@@ -58,6 +59,19 @@ def test_regions_that_start_together_share_no_port(make_region):
         if result is not refused:
             assert [cluster["DBClusterIdentifier"] for cluster in until(
                 "the API knows the cluster", lambda: region.aws().describe_db_clusters()["DBClusters"])] == ["demo"]
+
+
+@pytest.mark.long
+def test_another_region_can_take_the_port_of_a_deleted_cluster(make_region):
+    first = make_region(arguments=["--no-api"])
+    first.up()
+    remove(first, "demo")
+
+    def is_closed():
+        with socket.socket() as client:
+            return client.connect_ex(("127.0.0.1", first.port)) != 0
+    until("the endpoint is closed", is_closed)
+    make_region(port=first.port, arguments=["--no-api"]).up()
 
 
 def test_a_port_that_an_engine_may_not_use(make_region):

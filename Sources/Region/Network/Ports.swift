@@ -2,11 +2,14 @@
 
 internal import Engines
 internal import Glibc
+internal import Synchronization
 
 /// TCP ports, on loopback unless a host is named.
 package enum Ports {
     /// Below Linux's ephemeral range (32768 and up), so that no outgoing connection takes a port while we are down.
     private static let range = 20000...29999
+    /// The sockets that hold this process's claims, by port.
+    private static let claims = Mutex<[Int: Int32]>([:])
 
     /// The ports that an engine can listen on, since it never runs as root.
     package static var unprivileged: ClosedRange<Int> {
@@ -19,10 +22,19 @@ package enum Ports {
         LocalSocket.isFree(host: host, port: port)
     }
 
-    /// Like `isFree`, but succeeds only once on this machine until the calling process ends. A region's processes bind
-    /// their ports some time after the check, so regions that start together would all find the usual ones free.
+    /// Like `isFree`, but succeeds only once on this machine until `release` or the end of the calling process. A
+    /// region's processes bind their ports some time after the check, so regions that start together would all find the
+    /// usual ones free.
     static func claim(_ port: Int) -> Bool {
-        isFree(port) && (LocalSocket.hold(name: "borealis-port-\(port)") != nil || errno != EADDRINUSE)
+        guard isFree(port) else { return false }
+        guard let held = LocalSocket.hold(name: "borealis-port-\(port)") else { return errno != EADDRINUSE }
+        claims.withLock { $0[port] = held }
+        return true
+    }
+
+    /// Gives up this process's claim on a port, if it has one.
+    static func release(_ port: Int) {
+        if let held = claims.withLock({ $0.removeValue(forKey: port) }) { close(held) }
     }
 
     /// Whether the port currently has a listener.

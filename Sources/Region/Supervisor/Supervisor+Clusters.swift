@@ -146,6 +146,7 @@ extension Supervisor {
         if !cluster.isManaged { try setup.metadata.set(RegionSetup.removedSetting, to: id) }
         try setup.metadata.removeCluster(id, keepingBackups: keepsBackups ? cluster.backupDays : 0)
         CrashPoint.pass("cluster-forgotten")
+        if cluster.host == RegionDefaults.host { Ports.release(cluster.port) }
         try setup.saveRoles()
         backups.leftovers.signal()
         // A cluster with the same port inherits the machine addresses, which affects its tokens and certificates.
