@@ -5,6 +5,7 @@ Encryption SDK."""
 import base64
 import contextlib
 import json
+import sqlite3
 import zlib
 
 import aws_encryption_sdk
@@ -177,6 +178,11 @@ def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
     def states():
         return [reader["state"] for cluster in api.region.status()["clusters"] for reader in cluster["readers"]
                 if reader["id"] == name]
+
+    def revision():
+        path = api.region.directory / "metadata.sqlite"
+        with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=30)) as metadata:
+            return int(metadata.execute("SELECT value FROM setting WHERE name = 'revision'").fetchone()[0])
     with streaming(api, postgres, key) as reader:
         api.rds.create_db_instance(
             DBInstanceIdentifier=name, DBClusterIdentifier=postgres, Engine="aurora-postgresql",
@@ -191,6 +197,10 @@ def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
             assert f"delete-db-instance --db-instance-identifier {name}" in refusal.stderr
             api.rds.delete_db_instance(DBInstanceIdentifier=name)
             until("the instance has stopped", lambda: states() in ([], ["stopped"]), 60)
+            before = revision()
+            for _ in range(10):
+                assert api.region.perform("removeInstance", instance=name, awaitsActivity=True)
+            assert revision() < before + 10, "a repeated command does not save the metadata again"
         finally:
             kms.enable_key(KeyId=key)
         api.wait("db_instance_deleted", DBInstanceIdentifier=name)

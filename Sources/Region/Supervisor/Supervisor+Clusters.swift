@@ -341,9 +341,12 @@ extension Supervisor {
         }
         var stopped = record
         stopped.isRunning = false
-        try setup.metadata.save(stopped)
-        CrashPoint.pass("instance-stopping")
-        try setup.saveRoles()
+        // The command may be repeated for minutes, and each save sends the metadata to every machine.
+        if record.isRunning || outdated.contains(record.cluster) {
+            try setup.metadata.save(stopped)
+            CrashPoint.pass("instance-stopping")
+            try retellingOnError(record.cluster) { try setup.saveRoles() }
+        }
         try release(id)
         CrashPoint.pass("instance-released")
         return stopped
