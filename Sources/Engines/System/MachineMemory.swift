@@ -17,24 +17,9 @@ package enum MachineMemory {
         ProcessInfo.processInfo.environment[variable].flatMap { UInt32($0) }.map { Int($0) << 20 }
     }
 
-    /// The lowest limit of a process's control groups and their ancestors.
-    ///
-    /// - Parameters:
-    ///   - groups: as in `/proc/PID/cgroup`: a line of number, controllers and path for each
-    ///   - read: a file's text; empty if there is none
+    /// The lower of the machine's memory and the limit of the control groups. See `ControlGroups.limit`.
     package static func limit(of groups: String, below machine: Int, read: (String) -> String) -> Int {
-        var lowest = machine
-        for line in groups.split(separator: "\n") {
-            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-            guard fields.count == 3, ["", "memory"].contains(fields[1]) else { continue }
-            let (root, file) = fields[1].isEmpty ? ("", "memory.max") : ("/memory", "memory.limit_in_bytes")
-            let names = fields[2].split(separator: "/")
-            for depth in 0...names.count {
-                let group = names.prefix(depth).map { "/\($0)" }.joined()
-                let found = read("/sys/fs/cgroup\(root)\(group)/\(file)")
-                lowest = min(lowest, Int(found.trimmingCharacters(in: .newlines)) ?? .max)
-            }
-        }
-        return lowest
+        let files = (v1: "memory.limit_in_bytes", v2: "memory.max")
+        return min(machine, ControlGroups.limit(of: groups, controller: "memory", files: files, read: read))
     }
 }
