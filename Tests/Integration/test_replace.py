@@ -4,6 +4,7 @@
 import contextlib
 import json
 import shutil
+import signal
 import sqlite3
 import subprocess
 import time
@@ -12,7 +13,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
-from harness.region import BOREALIS, moment, timestamp, until
+from harness.region import BOREALIS, kill, moment, timestamp, until
 
 BALLAST = "SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, 12000) i"
 
@@ -163,6 +164,31 @@ def test_cancel_a_replacement(region, bank):
     bank.check()
     region.wait_caught_up()
     assert all("c1" in group["sets"][0] and len(group["sets"]) == 1 for group in stat(region)["groups"])
+
+
+@pytest.mark.long
+def test_an_interrupted_cancellation_can_be_repeated(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    writer = region.process("instance-demo-1")
+    region.fault("kill-az", "c")
+    region.wait_nodes("down", ["c1", "c2"])
+    line = [BOREALIS, "volume", "replace", "c1", "--undo", "--data", str(region.directory)]
+    with replacing(region, "c1", "c3"):
+        assert "cannot be reinstated" in region.command("volume", "replace", "c3", "--undo", check=False).stderr
+    # The cancellation waits for the writer.
+    kill(writer, signal.SIGSTOP)
+    try:
+        for attempt in "first", "repeated":
+            with subprocess.Popen(line, stderr=subprocess.PIPE, text=True) as command:
+                progress = command.stderr.readline()
+                command.kill()
+            assert "c1 is replacing c3" in progress, attempt
+    finally:
+        kill(writer, signal.SIGCONT)
+    region.heal()
+    until("c3 is gone", lambda: "c3" not in node_names(region))
+    region.wait_nodes("up", ["c1", "c2"])
 
 
 def test_lost_metadata(region):

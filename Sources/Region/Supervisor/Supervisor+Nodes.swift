@@ -184,6 +184,8 @@ extension Supervisor {
             throw RegionError(
                 "no replacement of \(command.node) is under way", remedy: "a completed replacement cannot be undone")
         }
+        // A repeated command: only a cancellation makes a node replace one with a later name.
+        if "\(new.id)" == command.node, new.id < old { return (old, new.id) }
         guard "\(old)" == command.node, try setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: true) else {
             throw RegionError(
                 "\(command.node) cannot be reinstated",
