@@ -399,6 +399,7 @@ def test_stop_and_start(api, postgres):
         connect(api, postgres)
     refused(api.rds.stop_db_cluster, "InvalidDBClusterStateFault", DBClusterIdentifier=postgres)
     refused(api.rds.reboot_db_instance, "InvalidDBInstanceState", DBInstanceIdentifier=f"{postgres}-1")
+    assert "start-db-cluster" in api.region.command("instance", "add", "--cluster", postgres, check=False).stderr
     api.rds.start_db_cluster(DBClusterIdentifier=postgres)
     api.wait("db_cluster_available", DBClusterIdentifier=postgres)
     assert ask(api, postgres, "SELECT n FROM kept") == 7
