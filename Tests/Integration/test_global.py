@@ -224,8 +224,22 @@ def test_a_primary_restarts_although_its_master_user_is_locked_out(regions):
     regions.wait_same()
 
 
+def interrupt_demotion(regions, crash_file):
+    """Crashes the deposed region just before it gives up its volume, and runs it for once without its control plane."""
+    home = regions.by_name[HOME]
+    crash_file.write_text("global-demoted")
+    home.up(check=False, environment={"BOREALIS_SUPERVISOR_CRASH": str(crash_file)})
+    until("the supervisor crashes", lambda: not crash_file.read_text() and home.supervisor() is None, 60)
+    home.up("--no-api")
+    with regions.connect(HOME) as connection:
+        role = connection.execute("SELECT pg_is_in_recovery(), current_setting('primary_conninfo')").fetchone()
+    home.down()
+    assert role == (True, ""), "it neither takes writes, nor can find that it has diverged and discard its volume"
+
+
 @pytest.mark.long
-def test_commits_that_only_a_deposed_primary_had_are_in_a_snapshot(regions):
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_commits_that_only_a_deposed_primary_had_are_in_a_snapshot(regions, tmp_path, is_interrupted):
     home, away = regions.by_name[HOME], regions.by_name[AWAY]
     volume = regions.status(HOME)["volume"]
     name = f"unplanned-global-failover-{volume}"
@@ -236,12 +250,15 @@ def test_commits_that_only_a_deposed_primary_had_are_in_a_snapshot(regions):
     away.up()
     until("the API answers", lambda: regions.describe(AWAY), 30)
     regions.fail_over(AWAY)
+    if is_interrupted:
+        interrupt_demotion(regions, tmp_path / "crash")
     home.up()
     regions.wait_primary(AWAY)
     assert -3 not in regions.numbers(AWAY)
     until("the old volume is erased", lambda: not list(home.directory.glob(f"storage/*/*/{volume}")), 60)
     until("the API lists the snapshot", lambda: name in str(regions.rds[HOME].describe_db_cluster_snapshots()), 30)
-    url = json.loads(home.command("backup", "restore", "rescued", "--snapshot", name, "--json").stdout)["url"]
+    rescued = f"rescued-{int(is_interrupted)}"
+    url = json.loads(home.command("backup", "restore", rescued, "--snapshot", name, "--json").stdout)["url"]
     with psycopg.connect(url) as connection:
         assert -3 in Committer.numbers(connection)
     regions.switch_over(HOME)

@@ -64,8 +64,10 @@ extension Supervisor {
             if part.source != nil, known.lossTerm != part.lossTerm, cluster.state == .available {
                 logger.notice("rebuilding a cluster from the new primary", metadata: ["cluster": "\(id)"])
                 var first = part
-                first.lossTerm = known.lossTerm
+                // After a crash the old volume must not follow the new primary: `repeatCopy` would discard it unsaved.
+                (first.source, first.lossTerm) = (nil, known.lossTerm)
                 try setup.save(first, of: id)
+                CrashPoint.pass("global-demoted")
                 try setup.fillAnew(cluster, savingOld: true)
             } else if part.source == nil {
                 // The primary's region is unreachable. Readers here still need its replication account.
