@@ -730,6 +730,22 @@ def test_a_host_changes_its_authority_only_on_request(make_region):
 
 
 @pytest.mark.long
+def test_an_interrupted_creation_of_a_new_authority_is_completed(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    region = machines.region
+    wait_all(region, 1)
+    for machine in machines.by_zone.values():
+        machine.down()
+    # As if `up` had been killed just after writing the key.
+    for file in (region.directory / "tls").iterdir():
+        if file.name != "authority.key":
+            file.unlink()
+    shutil.rmtree(region.directory / "hosts")
+    result = region.command("up", "--detach", "--timeout", 1, check=False)
+    until("the invitation is written", (region.directory / "hosts/b.json").exists, 30, context=lambda: result.stderr)
+
+
+@pytest.mark.long
 def test_a_host_with_a_renewed_invitation_serves_renewed_certificates(make_region):
     """The host was down during the renewal, so its storage process's certificate on disk is the expiring one."""
     machines = Machines(make_region, "--take-over-after", "0")

@@ -46,7 +46,7 @@ enum Retirement {
     static func check(_ directory: DataDirectory, _ metadata: MetadataStore) throws {
         let hosts = try metadata.hosts().filter { $0.address != nil }
         // Without an authority no host can be asked. The start then creates one, and writes new invitations.
-        guard !hosts.isEmpty, !LocalAuthority.isMissing(in: directory.tls) else { return }
+        guard !hosts.isEmpty, try LocalAuthority.isUsed(in: directory.tls) else { return }
         let newer = Mutex<[Term]>([])
         let ahead = Mutex<[HostRecord]>([])
         let lines = try HostLine.all(to: hosts, from: directory, metadata, LocalAuthority(existingIn: directory.tls))

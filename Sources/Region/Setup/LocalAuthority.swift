@@ -42,9 +42,9 @@ package struct LocalAuthority {
     /// The key is written first and never replaced, so a crash cannot leave a certificate with the wrong key.
     package init(directory: String, now: @escaping @Sendable () -> Date = { Date() }) throws {
         let base = "\(directory)/authority"
-        if Self.isMissing(in: directory) { try Self.save(P256.Signing.PrivateKey(), to: base) }
-        // A key without any certificate has never been used.
-        let isUsed = try Directory.names(in: directory).contains { $0.hasSuffix(".pem") }
+        let isUsed = try Self.isUsed(in: directory)
+        let hasKey = try Directory.names(in: directory).contains { $0.hasSuffix(".key") }
+        if !isUsed, !hasKey { try Self.save(P256.Signing.PrivateKey(), to: base) }
         let old = isUsed ? try Self.load(base).certificate : nil
         if old.map({ Self.isDue($0, now: now()) }) ?? true {
             let name = try old?.subject ?? Self.newName()
@@ -66,10 +66,9 @@ package struct LocalAuthority {
         key = found.key
     }
 
-    /// Whether `directory` is known to hold no key and no certificate.
-    static func isMissing(in directory: String) -> Bool {
-        guard let names = try? Directory.namesIfPresent(in: directory) else { return false }
-        return !names.contains { $0.hasSuffix(".key") || $0.hasSuffix(".pem") }
+    /// Whether `directory` holds any certificate. A key alone is left from an interrupted creation.
+    static func isUsed(in directory: String) throws -> Bool {
+        try Directory.namesIfPresent(in: directory).contains { $0.hasSuffix(".pem") }
     }
 
     /// The identity of a process, made or renewed if it has to be.
