@@ -6,6 +6,7 @@ The tests build on each other: the primary cluster goes from one region to the o
 
 import contextlib
 import json
+import time
 
 import psycopg
 import pytest
@@ -277,3 +278,29 @@ def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[HOME].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier="demo")
     regions.rds[AWAY].delete_global_cluster(GlobalClusterIdentifier="world")
     until("the global cluster is gone", lambda: not regions.rds[HOME].describe_global_clusters()["GlobalClusters"], 30)
+
+
+@pytest.mark.long
+def test_a_removed_member_without_a_copy_does_not_hide_its_replacement(regions):
+    rds, engine = regions.rds[AWAY], "aurora-postgresql"
+
+    def join(cluster):
+        rds.create_db_cluster(DBClusterIdentifier=cluster, Engine=engine, GlobalClusterIdentifier="world")
+        rds.get_waiter("db_cluster_available").wait(
+            DBClusterIdentifier=cluster, WaiterConfig={"Delay": 0.2, "MaxAttempts": 300})
+
+    def stays_connected():
+        """Several exchanges long, because one may fall between the steps for the two clusters."""
+        for _ in range(30):
+            if any(m["SynchronizationStatus"] != "connected" for m in regions.describe(HOME)["GlobalClusterMembers"]):
+                return False
+            time.sleep(0.1)
+        return True
+    regions.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier="demo")
+    until("the other region lists the global cluster", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
+    join("unfilled")
+    rds.remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier="unfilled")
+    join("next")
+    rds.create_db_instance(
+        DBInstanceIdentifier="next-1", DBClusterIdentifier="next", Engine=engine, DBInstanceClass="db.t4g.medium")
+    until("the replacement is known to replicate", stays_connected, 120, context=regions.context)

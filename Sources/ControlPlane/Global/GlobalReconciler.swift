@@ -50,7 +50,8 @@ package actor GlobalReconciler {
         while !Task.isCancelled {
             let seen = keeper.version
             let members = keeper.state.clusters.values.filter { $0.globalCluster != nil && $0.status != .deleting }
-            if !members.isEmpty { await pass(members.sorted { $0.id < $1.id }) }
+            let progress = await pass(members.sorted { $0.id < $1.id })
+            await link.note(progress)
             if keeper.state.globalClusters.values.contains(where: { $0.transition != nil }) {
                 try? await Task.sleep(for: Self.busyInterval)
             } else {
@@ -66,53 +67,58 @@ package actor GlobalReconciler {
             .flatMap(\.members).map(\.region).filter { $0 != account.region }
     }
 
-    private func pass(_ members: [ClusterRecord]) async {
-        let observed = try? await plane.observe()
+    /// - Returns: the progress of the secondary clusters that replicate, by global cluster
+    private func pass(_ members: [ClusterRecord]) async -> [String: RegionMessage.Progress] {
+        guard !members.isEmpty, let observed = try? await plane.observe() else { return [:] }
+        var progress: [String: RegionMessage.Progress] = [:]
         for cluster in members {
-            guard let observed else {
-                await forgetProgress(of: cluster)
-                continue
-            }
             do {
-                try await step(cluster, observed.first { $0.id == cluster.planeID })
+                let reached = try await step(cluster, observed.first { $0.id == cluster.planeID })
+                // A removed member must not erase the progress of its replacement.
+                if let reached, let global = cluster.globalCluster { progress[global] = reached }
                 troubles[cluster.id] = nil
             } catch {
-                await forgetProgress(of: cluster)
                 guard troubles.updateValue("\(error)", forKey: cluster.id) != "\(error)" else { continue }
                 logger.warning(
                     "cannot reconcile a member of a global cluster",
                     metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
             }
         }
+        return progress
     }
 
-    /// Otherwise the other regions would go on hearing that the cluster replicates.
-    private func forgetProgress(of cluster: ClusterRecord) async {
-        if let global = cluster.globalCluster { await link.note(nil, of: global) }
-    }
-
-    private func step(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
+    private func step(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws -> RegionMessage.Progress? {
         guard let global = keeper.state.globalCluster(listing: cluster, in: account.region) else {
-            return try await detach(cluster)
+            try await detach(cluster)
+            return nil
         }
         let part = await part(of: cluster, in: global)
         if cluster.status == .creating {
             // A global cluster's first member is created like any other cluster.
-            return part.isPrimary ? () : try await create(cluster, part)
+            if !part.isPrimary { try await create(cluster, part) }
+            return nil
         }
         let isNews = try await tell(part, to: cluster)
         let writer = found?.writer
+        if global.primary == account.region {
+            try await lead(global, with: writer, of: cluster.engine)
+            return nil
+        }
         // A replay position in data that is being discarded is meaningless.
-        let followed = told[cluster.resourceID].flatMap { $0.source == nil ? nil : $0 }
-        let counts = followed != nil && !isNews && found?.isFilled == true
+        guard let followed = told[cluster.resourceID], followed.source != nil, !isNews, found?.isFilled == true else {
+            return nil
+        }
         // A secondary that has lost its replication stream reports an ever-growing lag.
         let lag = writer?.lagMilliseconds.flatMap { $0 < Self.catchUpSecondsMax * 1000 ? $0 : nil }
-        let progress = RegionMessage.Progress(
-            position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed?.lossTerm)
-        await link.note(counts ? progress : nil, of: global.id)
-        guard global.primary == account.region else { return }
+        return RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed.lossTerm)
+    }
+
+    /// Updates the document of a global cluster whose primary is in this region.
+    private func lead(
+        _ global: GlobalClusterRecord, with writer: ObservedCluster.Instance?, of engine: EngineKind
+    ) async throws {
         if global.isHandingOver {
-            try await handOver(global, after: writer?.replayed, of: cluster.engine)
+            try await handOver(global, after: writer?.replayed, of: engine)
         } else if global.transition != nil, let writer, writer.isAvailable, writer.replayed == nil {
             try await change(global) { $0.transition = nil }
         } else {

@@ -249,7 +249,7 @@ package actor RegionLink {
         return global.isCurrent(lossTerm: source.lossTerm) ? source : nil
     }
 
-    func note(_ progress: RegionMessage.Progress?, of global: String) { self.progress[global] = progress }
+    func note(_ progress: [String: RegionMessage.Progress]) { self.progress = progress }
 
     /// What the member in another region has reported recently.
     func progress(of global: GlobalClusterRecord, in region: String) -> RegionMessage.Progress? {
