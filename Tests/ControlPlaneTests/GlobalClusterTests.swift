@@ -273,6 +273,7 @@ import Testing
         try await fixture.keeper.update { [global] state in
             state.learn([global])
             state.clusters["c"]?.status = .available
+            state.clusters["c"]?.globalCluster = global.id
         }
         let failover: AWSValue = [
             "GlobalClusterIdentifier": "world", "TargetDbClusterIdentifier": "c", "AllowDataLoss": true,
@@ -283,6 +284,26 @@ import Testing
         try await fixture.keeper.update { $0.clusters["c"]?.isUnfilled = nil }
         _ = try await fixture.perform("FailoverGlobalCluster", failover)
         #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.here)
+    }
+
+    @Test func `a detached cluster does not take over although a record lists it again`() async throws {
+        let fixture = try await ServiceFixture()
+        var global = try await global(Self.there)
+        global.takeOver(in: Self.there)
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.keeper.update { [global] state in
+            state.learn([global])
+            state.clusters["c"]?.status = .available
+            state.clusters["c"]?.isUnfilled = nil
+        }
+        let failover: AWSValue = [
+            "GlobalClusterIdentifier": "world", "TargetDbClusterIdentifier": "c", "AllowDataLoss": true,
+        ]
+        await #expect { try await fixture.perform("FailoverGlobalCluster", failover) } throws: {
+            ($0 as? AWSError)?.message.contains("is standalone") == true
+        }
+        #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.there)
     }
 
     @Test(.mustEnd) func `a removed member that cannot be promoted says so and can be deleted`() async throws {

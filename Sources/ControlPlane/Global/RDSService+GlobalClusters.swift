@@ -259,6 +259,10 @@ extension RDSService {
             }
             // It may have left since the check above.
             _ = try member(target.cluster, of: current)
+            // A failover lists a detached cluster again if its region missed the removal.
+            guard state.clusters[target.cluster]?.globalCluster == current.id else {
+                throw invalidCluster("DB cluster \(target.cluster) is standalone: remove it from \(global.name).")
+            }
             guard state.clusters[target.cluster]?.status == .available,
                 state.members(of: target.cluster).contains(where: {
                     ![.deleting, .incompatibleParameters].contains($0.status)
