@@ -107,6 +107,9 @@ class Cluster(Proxied):
 """, f"max_connections: {pool}, connection_borrow_timeout_seconds: {borrow}")
         self.start_proxy()
 
+    def refused(self, error):
+        return "Connection refused" in str(error)
+
     def dsn(self, **kw):
         values = dict(host="127.0.0.1", port=self.port, user="app", password="app", dbname="app", connect_timeout=10)
         values.update(kw)

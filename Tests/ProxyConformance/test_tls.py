@@ -111,7 +111,7 @@ def test_tls_to_the_server_can_be_enabled_later(tls_cluster):
 
 def test_a_target_must_present_a_certificate_from_its_authority(tls_cluster, tmp_path):
     """Names are only checked with verify-full. The certificate names localhost but no address."""
-    text = tls_cluster.config.read_text()
+    text, log = tls_cluster.config.read_text(), tls_cluster.directory / "proxy.log"
     encrypt(tls_cluster)
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=other", "-days", "2",
                     "-keyout", tmp_path / "other.key", "-out", tmp_path / "other.pem"], check=True,
@@ -131,10 +131,10 @@ def test_a_target_must_present_a_certificate_from_its_authority(tls_cluster, tmp
         believe(tls_cluster.directory / "cert.pem", "verify-full")
         with pytest.raises(psycopg.OperationalError):
             tls_cluster.restart_proxy(patience=0, connect_timeout=2)
+        assert until(lambda: "failedToValidateHostname" in log.read_text(), 10)
         believe(tmp_path / "other.pem")
         with pytest.raises(psycopg.OperationalError):
             tls_cluster.restart_proxy(patience=0, connect_timeout=2)
-        log = tls_cluster.directory / "proxy.log"
         assert until(lambda: "CERTIFICATE_VERIFY_FAILED" in log.read_text(), 10)
         assert refusal(tls_cluster, connect_timeout=2) != ""
     finally:
