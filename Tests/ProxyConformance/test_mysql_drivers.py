@@ -245,6 +245,10 @@ def test_local_infile_is_refused_unless_allowed(maria, tmp_path):
             with c.cursor() as cursor:
                 cursor.execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li;" * 2)
             assert one(c, "SELECT count(*) FROM li") == 60000
+        # Allowed here, but this client has not asked for it.
+        with maria.connect() as c:
+            with pytest.raises(pymysql.err.MySQLError):
+                c.cursor().execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li")
         with maria.connect(local_infile=True, read_timeout=20) as c:
             c._execute_command(pymysql.constants.COMMAND.COM_QUERY, f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li")
             assert c._read_packet().is_load_local_packet()
@@ -253,10 +257,6 @@ def test_local_infile_is_refused_unless_allowed(maria, tmp_path):
             c._rfile.read()  # until the proxy closes the connection
         with maria.connect(local_infile=True, read_timeout=20) as c:
             c.cursor().execute("DROP TABLE li")
-        # Allowed here, but this client has not asked for it.
-        with maria.connect() as c:
-            with pytest.raises(pymysql.err.MySQLError):
-                c.cursor().execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li")
     finally:
         maria.config.write_text(config)
         maria.restart_proxy()
