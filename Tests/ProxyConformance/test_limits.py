@@ -192,7 +192,8 @@ def test_idle_mysql_clients(maria_impatient):
     text = maria_impatient.config.read_text()
     maria_impatient.config.write_text(text.replace("pool: {", "pool: {idle_client_timeout_seconds: 1, "))
     maria_impatient.restart_proxy()
-    in_transaction, busy = maria_impatient.connect(autocommit=False), maria_impatient.connect()
+    in_transaction, busy = maria_impatient.connect(), maria_impatient.connect()
+    in_transaction.begin()
     maria_impatient.value(in_transaction, "SELECT 1")
     assert maria_impatient.value(busy, "SELECT SLEEP(3)") == 0
     with pytest.raises(pymysql.err.OperationalError):
