@@ -18,7 +18,7 @@ import pytest
 
 from harness.region import ROOT, Region, free_port, kill, until
 
-pytest_plugins = ["harness.short", "harness.newer"]
+pytest_plugins = ["harness.short", "harness.newer", "harness.threads"]
 PASSWORD = "Aw:kward#pass%1+&='"
 FAST = {"Delay": 0.2, "MaxAttempts": 450}
 STEADY = botocore.config.Config(retries={"total_max_attempts": 6, "mode": "standard"})

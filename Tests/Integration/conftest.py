@@ -11,7 +11,7 @@ import pytest
 
 from harness.region import BOREALIS, ROOT, Region
 
-pytest_plugins = ["harness.short", "harness.newer"]
+pytest_plugins = ["harness.short", "harness.newer", "harness.threads"]
 
 def pytest_addoption(parser):
     parser.addoption("--long", action="store_true", help="more rounds of everything random")

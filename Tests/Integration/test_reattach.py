@@ -8,6 +8,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create
@@ -477,7 +478,7 @@ def test_crash_with_a_capped_cache(make_region, seed):
                 with region.connect() as connection:
                     while not reading.is_set():
                         connection.execute("SELECT count(DISTINCT body) FROM ballast WHERE i % 7 = 0")
-            except Exception:
+            except psycopg.OperationalError:
                 pass
 
     thread = threading.Thread(target=read, daemon=True)

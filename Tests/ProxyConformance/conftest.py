@@ -12,7 +12,7 @@ import pytest
 import mariadb_cluster
 from proxied import Proxied, free_port, install, until
 
-pytest_plugins = ["harness.short"]
+pytest_plugins = ["harness.short", "harness.threads"]
 BIN = pathlib.Path(os.environ.get("BOREALIS_PG_BIN", "/usr/lib/postgresql/15/bin"))
 USER = os.environ.get("BOREALIS_PG_USER", "postgres")
 
