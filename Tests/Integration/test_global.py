@@ -6,6 +6,7 @@ The tests build on each other: the primary cluster goes from one region to the o
 
 import contextlib
 import json
+import socket
 import time
 
 import psycopg
@@ -304,3 +305,32 @@ def test_a_removed_member_without_a_copy_does_not_hide_its_replacement(regions):
     rds.create_db_instance(
         DBInstanceIdentifier="next-1", DBClusterIdentifier="next", Engine=engine, DBInstanceClass="db.t4g.medium")
     until("the replacement is known to replicate", stays_connected, 120, context=regions.context)
+
+
+@pytest.mark.long
+def test_a_seed_in_progress_starts_again_after_a_failover(make_region):
+    """The primaries are ports that never answer, so the seed cannot end."""
+    region = make_region()
+    region.up("--no-demo", "--no-api")
+
+    def follow(primary, loss_term):
+        source = {
+            "host": "127.0.0.1", "port": primary.getsockname()[1], "superuser": "postgres", "password": "secret",
+            "authority": (region.directory / "tls/authority.pem").read_text(), "minimums": {},
+            "account": {"user": "rdsrepladmin", "password": "secret"}}
+        part = {"isPrimary": False, "source": source, "followers": [], "lossTerm": loss_term}
+        assert region.perform("setGlobalPart", cluster="far", **{"global": part})
+        return region.cluster()["volume"]
+    assert region.perform(
+        "ensureCluster", cluster="far", engine="postgres", port=region.port, superuser="postgres", password="secret")
+    with socket.create_server(("127.0.0.1", 0)) as old, socket.create_server(("127.0.0.1", 0)) as new:
+        old.settimeout(60)
+        new.settimeout(60)
+        first = follow(old, 0)
+        assert region.perform("ensureInstance", cluster="far", instance="far-1")
+        with old.accept()[0]:
+            second = follow(new, 1)
+            assert second != first, "the old primary's copy is given up"
+            assert follow(new, 1) == second, "a repeated command changes nothing"
+            with new.accept()[0]:
+                until("the partial copy is erased", lambda: not list(region.directory.glob(f"storage/*/*/{first}")), 60)

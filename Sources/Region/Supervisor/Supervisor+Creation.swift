@@ -3,6 +3,8 @@
 internal import Engines
 internal import Glibc
 internal import Logging
+internal import Synchronization
+internal import VolumeModel
 
 /// Following a new volume until its writer has filled it.
 extension Supervisor {
@@ -20,7 +22,7 @@ extension Supervisor {
                     isAwaited = true
                     // A writer that is about to stop may report `created` for the volume that is being replaced.
                     if writer.created, writer.volume == "\(cluster.volume)" {
-                        try noteCreation(of: cluster)
+                        try commandLock.withLock { _ in try noteCreation(of: cluster) }
                     } else if let volume = writer.incompleteVolume {
                         try repeatCreation(of: cluster, after: volume)
                     } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
@@ -42,8 +44,10 @@ extension Supervisor {
         try setup.saveCopies()
     }
 
-    /// Records in the metadata that the instance has filled the volume.
+    /// Records in the metadata that the instance has filled the volume. The caller holds `commandLock`.
     private func noteCreation(of cluster: ClusterRecord) throws {
+        // `setGlobalPart` may have replaced the volume since the record was read.
+        guard try setup.metadata.cluster(cluster.id)?.volume == cluster.volume else { return }
         CrashPoint.pass("volume-filled")
         try setup.metadata.setState(.available, cluster: cluster.id)
         CrashPoint.pass("cluster-filled")

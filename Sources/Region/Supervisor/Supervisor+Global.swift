@@ -61,14 +61,15 @@ extension Supervisor {
                     : "delete it, unless its copy or an unplanned-global-failover snapshot of it is still under way")
         }
         if let known, !part.isPrimary {
-            if part.source != nil, known.lossTerm != part.lossTerm, cluster.state == .available {
+            if part.source != nil, known.lossTerm != part.lossTerm {
                 logger.notice("rebuilding a cluster from the new primary", metadata: ["cluster": "\(id)"])
                 var first = part
                 // After a crash the old volume must not follow the new primary: `repeatCopy` would discard it unsaved.
                 (first.source, first.lossTerm) = (nil, known.lossTerm)
                 try setup.save(first, of: id)
                 CrashPoint.pass("global-demoted")
-                try setup.fillAnew(cluster, savingOld: true)
+                // A copy in progress comes from the old primary too, but has nothing to save.
+                try setup.fillAnew(cluster, savingOld: cluster.state == .available)
             } else if part.source == nil {
                 // The primary's region is unreachable. Readers here still need its replication account.
                 (part.source, part.lossTerm) = (known.source, known.lossTerm)
