@@ -16,6 +16,10 @@ package actor GlobalReconciler {
     /// How long to keep asking other regions at startup whether this one still has the primary cluster.
     private static let wordPatience: Duration = .seconds(15)
     /// A switchover is cancelled if its target does not catch up within this time.
+    ///
+    /// It is also the lag at which a secondary counts as disconnected, and that limit must not be the longer one. The
+    /// target of a cancelled switchover is then refused until it replays a new heartbeat. An earlier retry could take
+    /// the former end of the log for the final one, and lose the commits made since.
     private static let catchUpSecondsMax: Int64 = 60
 
     private let keeper: StateKeeper
