@@ -111,15 +111,17 @@ def test_users_of_postgresql(api, postgres, tmp_path):
         for host in (cluster["ReaderEndpoint"], instance, custom):
             until(f"a token works at {host}", lambda h=host: not postgres_refusal(h, "jane", token(rds, h)), 30)
 
+        def is_logged(reason):
+            return any(reason in log.read_text() for log in api.region.directory.glob("logs/storage*.log"))
+
         good = token(rds, writer)
         assert "no encryption" in postgres_refusal(writer, "jane", good, sslmode="disable")
         for user, password in [
                 ("jane", "jane-1"), ("jane", token(rds, "db.example.com")), ("jane", token(rds, writer, "carl")), ("carl", good),
-                ("jane", good[:-1] + ("0" if good[-1] != "0" else "1"))]:
+                ("carl", token(rds, writer, "carl")), ("jane", good[:-1] + ("0" if good[-1] != "0" else "1"))]:
             said = postgres_refusal(writer, user, password)
             assert said and "token" not in said, said
-        assert "the token was signed with a different key" in "".join(
-            log.read_text() for log in api.region.directory.glob("logs/storage*.log"))
+        assert is_logged("the token was signed with a different key")
         # Users without the role log in by password. So does the master user, regardless of roles.
         run("GRANT rds_iam TO app")
         assert not postgres_refusal(writer, "carl", "carl-1") and not postgres_refusal(writer, "app", PASSWORD)
@@ -127,7 +129,12 @@ def test_users_of_postgresql(api, postgres, tmp_path):
 
         with signer(api, tmp_path, postgres) as (client, allow):
             other = token(client, writer)
-            assert postgres_refusal(writer, "jane", other)
+
+            def is_refused_by_policy():
+                """The instance also refuses the token while it does not know the key yet."""
+                assert postgres_refusal(writer, "jane", other)
+                return is_logged("no policy allows its key")
+            until("the policy refuses the login", is_refused_by_policy, 30)
             allow("j*")
             until("the policy allows the login", lambda: not postgres_refusal(writer, "jane", other), 30)
         until("the removed key's token is rejected", lambda: postgres_refusal(writer, "jane", other), 30)
