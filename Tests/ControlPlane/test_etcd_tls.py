@@ -68,13 +68,13 @@ def test_a_region_stores_its_state_over_tls(secure, address):
 @pytest.mark.parametrize("wrong", ["authority", "certificate"])
 def test_untrusted_peers_are_refused(secure, address, wrong):
     """A server that another authority has signed, and a client that etcd does not know."""
-    options = secure.options(authority=secure.stranger.file)
+    options, cause = secure.options(authority=secure.stranger.file), "CERTIFICATE_VERIFY_FAILED"
     if wrong == "certificate":
-        options = secure.options(client=secure.stranger.sign("control"))
+        options, cause = secure.options(client=secure.stranger.sign("control")), "_ALERT_"
     with running("--no-demo", "--state", f"https://{address}/{wrong}", *options) as api:
         def reason():
             found = next(p for p in api.region.status()["processes"] if p["role"] == "control")
-            return found.get("reason")
+            return cause in (found.get("reason") or "") and found["reason"]
         assert "etcd at" in until("the control plane reports the reason", reason, 60)
         with pytest.raises(EndpointConnectionError):
             api.client("rds", ONCE).describe_db_clusters()
