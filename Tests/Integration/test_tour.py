@@ -259,10 +259,11 @@ def test_layout_is_remembered_and_fixed(region):
 
 
 def storage_client(region, certificate):
-    """A TLS context that presents the certificate, and a connection to the storage process."""
+    """A TLS context that presents the certificate, if any, and a connection to the storage process."""
     context = ssl.create_default_context(cafile=region.directory / "tls/authority.pem")
     context.check_hostname = False
-    context.load_cert_chain(certificate, certificate.with_suffix(".key"))
+    if certificate:
+        context.load_cert_chain(certificate, certificate.with_suffix(".key"))
     port = json.loads((region.directory / "run/storage.json").read_text())["storage"]["listenPort"]
     return context, socket.create_connection(("127.0.0.1", port), timeout=DEADLINE)
 
@@ -311,8 +312,10 @@ def test_the_engine_certificate_gives_no_access_to_storage(region):
                 return connection.recv(1)  # TLS 1.3 reports a rejected client certificate here
     with pytest.raises(TimeoutError):
         answer(region.directory / "tls/storage.pem", 2)  # accepted: it waits for the first frame
-    with pytest.raises(ssl.SSLError):
+    with pytest.raises(ssl.SSLError, match="ALERT_UNSUPPORTED_CERTIFICATE"):
         answer(server, 60)
+    with pytest.raises(ssl.SSLError, match="ALERT_CERTIFICATE_REQUIRED"):
+        answer(None, 60)
 
 
 def test_an_engine_that_truncates_its_ring_crashes_only_itself(region):

@@ -192,6 +192,8 @@ import X509
         #expect(try !isAnswered(security(try ours.serverIdentity(role: "engine", hosts: []))))
         #expect(try !isAnswered(security(try theirs.identity(role: "driver", hosts: []))))
         #expect(try !isAnswered(security(try theirs.identity(role: "driver", hosts: []), "theirs")))
+        // The storage process would accept this client, so only the client can refuse.
+        #expect(try !isAnswered(security(try ours.identity(role: "driver", hosts: []), "theirs")))
         #expect(try !isAnswered(.plain))
         // An engine's account has the key of its server's certificate.
         let (impostor, address) = try serve("impostor", try ours.serverIdentity(role: "engine", hosts: []))
