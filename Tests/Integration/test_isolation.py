@@ -58,6 +58,18 @@ def test_an_administrator_cannot_access_another_cluster(region):
     assert run(region, "whoami; grep -c 'NoNewPrivs:.1' /proc/self/status") == ("borealis 1", 0)
 
 
+def test_an_administrator_cannot_access_the_files_of_the_region(region):
+    """They hold keys and passwords. Its sockets take commands."""
+    own = region.directory / "instances/demo-1"
+    paths = [path for path in region.directory.rglob("*") if not path.is_dir() and own.parent not in path.parents]
+    assert {"keyring.json", "authority.key", "metadata.sqlite", "region.sock"} <= {path.name for path in paths}
+    key = own / "engine/server.key"
+    names = " ".join(map(str, [key, *paths]))
+    for access, expected in (("-r", [key, *region.directory.glob("lib/*.so")]), ("-w", [key])):
+        found, _ = run(region, f"for path in {names}; do test {access} $path && echo $path; done")
+        assert set(found.split()) == set(map(str, expected)), access
+
+
 def test_root_does_not_follow_an_administrators_links(region):
     """Root logs in without a password on every engine's socket, and would set the attacker's replication password
     there."""
