@@ -464,6 +464,27 @@ def test_a_note_that_was_changed_in_the_store_is_not_restored(make_region):
 
 
 @pytest.mark.long
+def test_no_row_is_in_plaintext_on_the_storage_nodes_or_in_the_backups(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    # Random, so that compression does not hide them.
+    words = [os.urandom(8).hex() for _ in range(10)]
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE words (word text)")
+        connection.execute("INSERT INTO words SELECT unnest(%s::text[])", [words])
+    region.command("backup", "create", "kept")
+
+    def has_words(pattern):
+        contents = [path.read_bytes() for path in region.directory.glob(pattern) if path.is_file()]
+        assert contents, pattern
+        return any(word.encode() in content for content in contents for word in words)
+    assert has_words("instances/demo-1/volume/pgdata/pg_wal/0*")
+    region.down()
+    for pattern in ["storage/*/journal/journal-*", "storage/**/layer-*", "backups/**/layer-*"]:
+        assert not has_words(pattern), pattern
+
+
+@pytest.mark.long
 def test_verify_finds_damage_inside_a_layer(make_region, tmp_path):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()
