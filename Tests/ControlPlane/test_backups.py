@@ -78,6 +78,18 @@ def test_a_copy(api, shop):
     api.wait("db_cluster_snapshot_deleted", DBClusterSnapshotIdentifier=name)
 
 
+@pytest.mark.long
+def test_only_a_snapshot_without_tags_gets_those_of_its_cluster(api):
+    """Otherwise Terraform's next plan removes the tags that it did not ask for."""
+    inherited, own = [{"Key": "team", "Value": "web"}], [{"Key": "why", "Value": "test"}]
+    name = api.create(CopyTagsToSnapshot=True, Tags=inherited)
+    for snapshot, given, expected in [(f"{name}-plain", [], inherited), (f"{name}-tagged", own, own)]:
+        made = api.rds.create_db_cluster_snapshot(DBClusterIdentifier=name, DBClusterSnapshotIdentifier=snapshot, Tags=given)
+        assert made["DBClusterSnapshot"]["TagList"] == expected
+        api.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=snapshot)
+    api.delete(name)
+
+
 def test_a_snapshot_is_not_shared(api, shop):
     refused(api.once.modify_db_cluster_snapshot_attribute, "NotImplemented", DBClusterSnapshotIdentifier=f"{shop}-first",
             AttributeName="restore", ValuesToAdd=["all"])

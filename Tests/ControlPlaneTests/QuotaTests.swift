@@ -38,10 +38,14 @@ import Testing
         let cluster = ServiceFixture.cluster("c").with(["CopyTagsToSnapshot": true, "Tags": tags("own")])
         _ = try await fixture.perform("CreateDBCluster", cluster)
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
-        try await fixture.reconcile(ScriptedPlane()) { $0.instances["i"]?.status == .available }
+        let plane = ScriptedPlane()
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        _ = try await fixture.perform(
+            "CreateDBClusterSnapshot", ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "s"])
+        try await fixture.reconcile(plane) { $0.snapshots["s"]?.status == .available }
+        let copy: AWSValue = ["SourceDBClusterSnapshotIdentifier": "s", "TargetDBClusterSnapshotIdentifier": "t"]
         let made = try await fixture.perform(
-            "CreateDBClusterSnapshot",
-            ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "s", "Tags": tags("new")])
+            "CopyDBClusterSnapshot", copy.with(["CopyTags": true, "Tags": tags("new")]))
         let named: AWSValue = ["ResourceName": try #require(made["DBClusterSnapshot"]?["DBClusterSnapshotArn"])]
         await #expect(throws: AWSError.self) {
             try await fixture.perform("AddTagsToResource", named.with(["Tags": [["Key": "more"]]]))

@@ -153,7 +153,7 @@ import Testing
         #expect(await refusal("DeleteDBClusterSnapshot", input) == "InvalidDBClusterSnapshotStateFault")
     }
 
-    @Test func `a cluster's tags are copied to snapshots on request`() async throws {
+    @Test func `a cluster's tags are copied on request to snapshots that have none`() async throws {
         let tags: AWSValue = [["Key": "a", "Value": "1"], ["Key": "b", "Value": "1"]]
         _ = try await fixture.perform(
             "AddTagsToResource", ["ResourceName": "arn:aws:rds:us-east-1:123456789012:cluster:c", "Tags": tags])
@@ -162,7 +162,10 @@ import Testing
             "CreateDBClusterSnapshot", Self.snapshot.with(["Tags": [["Key": "b", "Value": "2"]]]))
         let found = try await fixture.perform(
             "ListTagsForResource", ["ResourceName": "arn:aws:rds:us-east-1:123456789012:cluster-snapshot:s"])
-        #expect(found["TagList"]?.list?.compactMap { $0["Value"]?.string } == ["1", "2"])
+        #expect(found["TagList"]?.list?.compactMap { $0["Value"]?.string } == ["2"])
+        let untagged = try await fixture.perform(
+            "CreateDBClusterSnapshot", ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "t"])
+        #expect(untagged["DBClusterSnapshot"]?["TagList"]?.list?.compactMap { $0["Value"]?.string } == ["1", "1"])
     }
 
     @Test func `a cluster without data gets no snapshot`() async throws {

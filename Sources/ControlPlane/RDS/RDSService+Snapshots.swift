@@ -41,9 +41,10 @@ extension RDSService {
     func makeSnapshot(
         _ id: String, of cluster: ClusterRecord, tags: [Tag], in state: inout DesiredState
     ) throws(AWSError) -> SnapshotRecord {
+        // As at AWS, a snapshot with tags of its own gets none of the cluster's.
         let snapshot = SnapshotRecord(
             id: id, of: cluster, created: .now,
-            tags: cluster.copiesTagsToSnapshots ? cluster.tags.merging(tags) : tags)
+            tags: cluster.copiesTagsToSnapshots && tags.isEmpty ? cluster.tags : tags)
         try add(snapshot, to: &state)
         return snapshot
     }
