@@ -278,3 +278,23 @@ def test_failover_prefers_another_zone(api):
     wait_settled(api, name)
     assert f"Started same AZ failover to DB instance: {new}" in api.messages(name, "db-cluster")
     api.delete(name)
+
+
+@pytest.mark.long
+def test_an_instance_added_during_a_deletion_can_be_deleted(api):
+    name = api.create(DatabaseName="shop")
+    add(api, name, 2)
+    api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-2")
+    reader = address(api, f"{name}-2")
+    # A running statement holds up the deletion.
+    with contextlib.closing(connect(reader)) as busy, contextlib.closing(connect(reader)) as client:
+        client.execute("SELECT pg_advisory_lock(1)")
+        busy.pgconn.send_query(b"SELECT pg_advisory_lock(1)")
+        until("a query is running", lambda: client.execute("SELECT 1 FROM pg_locks WHERE NOT granted").fetchone())
+        for number in (2, 1):
+            api.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-{number}")
+        api.rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
+        api.region.command("instance", "add", "--cluster", name, "--timeout", 0)
+    until("the API lists it", lambda: f"{name}-3" in str(api.cluster(name)["DBClusterMembers"]), 30)
+    api.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-3")
+    api.wait("db_cluster_deleted", DBClusterIdentifier=name)

@@ -131,7 +131,7 @@ extension ClusterRecord {
     /// The times that clients can restore. A backtrack or an upgrade resets them.
     ///
     /// The backups of an idle cluster reach back beyond the retention period. It is counted from the newest backup, so
-    /// that the earliest time is still valid when a client passes it back.
+    /// that an earliest time that a client passes back is valid until the next one.
     var restoreWindow: RestoreWindow? {
         guard var window = restorable, window.isSuperseded != true else { return nil }
         // The newest backup is in the future if the clock was ahead.

@@ -115,9 +115,10 @@ extension DesiredState {
     fileprivate mutating func compare(
         with found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
     ) {
-        guard ![.creating, .deleting].contains(cluster.status) else { return }
+        guard cluster.status != .creating else { return }
         let known = members(of: cluster.id)
-        let added = cluster.status == .available ? found.instanceIDs : []
+        // One that holds up a deletion is only listed: its cluster may be a newer one of the same name.
+        let added = cluster.status == .available || cluster.status == .deleting ? found.instanceIDs : []
         for id in added where instances[id] == nil && !known.contains(where: { $0.planeID == id }) {
             instances[id] = Reconciler.record(of: id, found, cluster, offer, account)
             tellEndpoints(of: id)
