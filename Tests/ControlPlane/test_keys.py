@@ -292,3 +292,39 @@ def test_a_key_is_deleted_only_when_no_data_needs_it(own):
     # Deleting the snapshot removes the last use of the key.
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
     until("the snapshot's key is gone", lambda: first not in keys(), 60, context=region.describe)
+
+
+@pytest.mark.long
+def test_commands_say_why_a_cluster_has_no_writer(own):
+    kms, rds, region = own.client("kms"), own.rds, own.region
+    key = kms.create_key()["KeyMetadata"]["KeyId"]
+    name = own.create(KmsKeyId=key)
+    region.command("backup", "create", name, "--cluster", name)
+    needs_writer = ["failover", "volume stat", "fault crash-writer"]
+    misleading = {}
+
+    def expect(remedy, *commands):
+        for command in commands:
+            said = region.command(*command.split(), "--cluster", name, check=False).stderr.strip()
+            if not said.endswith(remedy):
+                misleading[remedy, command] = said
+
+    rds.stop_db_cluster(DBClusterIdentifier=name)
+    until("the cluster has stopped", lambda: own.cluster(name)["Status"] == "stopped", 60)
+    expect("start-db-cluster` first)", *needs_writer, "instance add")
+    rds.start_db_cluster(DBClusterIdentifier=name)
+    own.wait("db_cluster_available", DBClusterIdentifier=name)
+
+    kms.disable_key(KeyId=key)
+    restart(own)
+    expect("(enable it)", *needs_writer, "instance add --timeout 1", f"backup restore copy --time {moment()}")
+    kms.enable_key(KeyId=key)
+    assert not misleading
+    until("the cluster is available", lambda: state(region, name)["status"] == own.cluster(name)["Status"] == "available")
+
+    rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
+    own.wait("db_instance_deleted", DBInstanceIdentifier=f"{name}-1")
+    expect(f"instance add --cluster {name}`)", *needs_writer, "volume open")
+    assert not misleading
+    region.command("backup", "delete", name)
+    own.delete(name)

@@ -2,6 +2,7 @@
 
 internal import Backup
 internal import Foundation
+internal import Keyring
 internal import VolumeDriver
 internal import VolumeModel
 
@@ -52,6 +53,8 @@ extension Backups {
             try live.checkIsFilled()
             let made: RestorePoint
             do { made = try backUp(live, atLeast: end(live)) } catch {
+                // Older backups need the key too.
+                if let obstacle = setup.keyObstacle(to: live) { throw obstacle }
                 // Only the user can decide to do without the latest writes.
                 guard newest > 0, newest <= Self.now else { throw error }
                 throw RegionError(

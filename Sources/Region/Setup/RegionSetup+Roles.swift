@@ -58,7 +58,7 @@ extension RegionSetup {
     func mount(_ command: VolumeCommand, role: String) throws -> RoleConfiguration {
         guard let record = try metadata.instances().first(where: { $0.cluster == command.cluster }),
             let path = command.directory
-        else { throw RegionError("there is no cluster \(command.cluster ?? "")", remedy: "see `borealis status`") }
+        else { throw RegionError.noInstance(in: command.cluster ?? "") }
         if let cluster = try metadata.cluster(record.cluster), let obstacle = keyObstacle(to: cluster) {
             throw obstacle
         }

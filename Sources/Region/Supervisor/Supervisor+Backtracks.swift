@@ -105,7 +105,6 @@ extension Supervisor {
     ) throws -> Content {
         let (volumes, current) = (try setup.metadata.volumes(), try setup.metadata.volume(of: cluster))
         let masterKey = current.dataKey.masterKey
-        try checkKeys([masterKey])
         // A former volume that is still moving to a new node is waited for, since its backups lack its last commits.
         let isKept = try span.until == nil || formerVolumes().contains(span.volume)
         if isKept, let source = volumes.first(where: { $0.id == span.volume }) {

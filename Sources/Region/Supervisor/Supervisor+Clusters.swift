@@ -211,6 +211,10 @@ extension Supervisor {
         record.instanceClass = command.instanceClass ?? record.instanceClass
         if record != known {
             if known == nil {
+                // A reader added outside the API would run without a writer, or never start.
+                if command.generation == nil, try !setup.metadata.instances(of: cluster).isEmpty {
+                    try checkHasWriter(self.cluster(cluster))
+                }
                 let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
                 let down = RegionDefaults.zones.filter(isDown(zone:))
                 try setup.completeNewInstance(&record, zones: zones, down: down)

@@ -3,6 +3,7 @@
 internal import Engines
 internal import Foundation
 internal import Glibc
+internal import Keyring
 internal import Logging
 internal import Synchronization
 internal import VolumeDriver
@@ -61,10 +62,14 @@ extension Supervisor {
             remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
     }
 
+    /// - Throws: what the operator must do before the cluster's writer can start
     func checkHasWriter(_ cluster: ClusterRecord) throws {
-        guard try setup.metadata.instances().contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
-            throw RegionError("\(cluster.id) is stopped, or has no instance", remedy: "start it first")
+        let members = try setup.metadata.instances(of: cluster.id)
+        guard !members.isEmpty else { throw RegionError.noInstance(in: cluster.id) }
+        guard members.contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
+            throw RegionError("\(cluster.id) is stopped", remedy: "run `aws rds start-db-cluster` first")
         }
+        if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
     }
 
     /// For a volume that is created only after the engines have stopped, which they should not do in vain.
@@ -192,5 +197,11 @@ extension Supervisor {
             _ = try? client(ofInstance: id).send(request, timeoutSeconds: 5)
         case .zones: keeper(ofRole: RoleKind.instance.role(id))?.signal(SIGKILL)
         }
+    }
+}
+
+extension RegionError {
+    static func noInstance(in cluster: String) -> RegionError {
+        RegionError("\(cluster) has no instance", remedy: "add one with `borealis instance add --cluster \(cluster)`")
     }
 }

@@ -24,8 +24,11 @@ extension Supervisor {
     /// The caller has awakened the cluster.
     func failOver(_ command: ClusterCommand) throws -> String {
         let id = try clusterID(command.cluster)
-        guard let cluster = try setup.metadata.cluster(id), let writer = cluster.writer
-        else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance first") }
+        let cluster = try self.cluster(id)
+        guard let writer = cluster.writer else {
+            try checkHasWriter(cluster)
+            throw RegionError("the cluster \(id) has no writer", remedy: "add an instance first")
+        }
         guard !cluster.isPaused else { throw RegionError("\(id) has just been paused", remedy: "try again") }
         let records = try setup.metadata.instances(of: id)
         if let target = command.instance {
@@ -52,6 +55,7 @@ extension Supervisor {
             writer: writer)
         // A requested failover does not wait until a reader is known to reach the storage nodes.
         guard let target = policy.candidate ?? policy.ranked.first else {
+            try checkHasWriter(cluster)
             throw RegionError(
                 command.instance.map { "\($0) does not accept connections" } ?? "\(id) has no available reader",
                 remedy: "add one with `borealis instance add`, or wait until it is available")

@@ -35,7 +35,6 @@ extension Supervisor {
         try checkStandsAlone(cluster, toBe: "upgraded")
         try checkHasWriter(cluster)
         let source = try setup.metadata.volume(of: cluster)
-        try checkKeys([source.dataKey.masterKey])
         let nodes = try checkNodes(of: cluster)
 
         _ = emit(.progress("stopping \(id)"))

@@ -312,7 +312,10 @@ extension Supervisor {
         let writer = try setup.metadata.cluster(cluster)?.writer
         guard let writer, let (status, ago) = heard(of: writer), status.part == .writer,
             ago < .milliseconds(FailoverPolicy.silenceLimitMilliseconds)
-        else { throw RegionError("\(cluster) has no running writer", remedy: "see `borealis status`") }
+        else {
+            try checkHasWriter(self.cluster(cluster))
+            throw RegionError("\(cluster) has no running writer", remedy: "see `borealis status`")
+        }
         return writer
     }
 

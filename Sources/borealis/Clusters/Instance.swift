@@ -54,11 +54,6 @@ extension Instance {
         func run() throws {
             let clusters = try target.region.clusters()
             let cluster = try ClusterChoice.find(target.cluster, among: clusters, \.id, apiName: \.apiName)
-            // A reader would run without a writer. A cluster that has no instance at all gets its writer this way.
-            if cluster.status == .stopped || cluster.status == .stopping, cluster.instances?.isEmpty == false {
-                throw RegionError(
-                    "\(cluster.label) is \(cluster.status.rawValue)", remedy: "run `aws rds start-db-cluster` first")
-            }
             let name = id ?? Self.freeName(cluster)
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
