@@ -110,7 +110,7 @@ extension Up {
             help: ArgumentHelp(
                 """
                 The process layout. compact: one process for all six storage nodes; zones: one process per zone. \
-                Remembered.
+                Set when the region is created.
                 """, valueName: "name"))
         var layout: Layout?
         @Option(
