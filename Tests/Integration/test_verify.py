@@ -120,6 +120,18 @@ def test_an_unreadable_copy_is_not_reported_as_good(region):
     assert verify(region)[0] == 0
 
 
+@pytest.mark.long
+def test_a_zone_that_is_cut_off_is_not_waited_for(region):
+    region.fault("partition", "c")
+    try:
+        code, report, said = verify(region)
+    finally:
+        region.heal()
+    assert code != 0 and report["unread"] == ["c1", "c2"], said
+    assert "waiting for c1, c2 to catch up" not in said, said
+    becomes_sound(region)
+
+
 def test_dump_and_stat_are_readable(region):
     with region.connect() as connection:
         connection.execute("CREATE TABLE dumped (i int)")
