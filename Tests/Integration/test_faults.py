@@ -73,7 +73,8 @@ def waits_and_says_so(region, bank):
 def test_kill_one_node(region, bank):
     region.fault("kill-node", "b2")
     region.wait_nodes("down", ["b2"])
-    assert any("kill-node b2" in fault for fault in region.status()["faults"])
+    region.fault("kill-node", "b2")
+    assert region.status()["faults"] == ["kill-node b2"]
     bank.wait_for_commits(50)
     region.wait_available()
     region.heal()

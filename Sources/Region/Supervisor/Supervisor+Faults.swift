@@ -47,7 +47,7 @@ extension Supervisor {
         faults.withLock { state in
             // A process has one journal device, and so one delay.
             state.entries.removeAll { fault.kind == .slowDisk && $0.command.kind == .slowDisk && $0.role == entry.role }
-            if fault.milliseconds != 0 { state.entries.append(entry) }
+            if fault.milliseconds != 0, !state.entries.contains(entry) { state.entries.append(entry) }
         }
     }
 
