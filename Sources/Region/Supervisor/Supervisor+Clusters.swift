@@ -374,8 +374,8 @@ extension Supervisor {
         retired.withLock { _ = $0.remove(id) }
         faults.withLock { $0.instancesDown.removeAll { $0 == id } }
         memory.withLock { memory in
-            (memory.givenUp[id], memory.goneSince[id]) = (nil, nil)
-            memory.wasAvailable.remove(id)
+            memory.givenUp[id] = nil
+            memory.excuseAbsence(of: id)
         }
         try setup.saveRoles()
         try tellInstances(of: record.cluster, except: record.id)

@@ -155,9 +155,7 @@ extension Supervisor {
         let records = try setup.metadata.instances(of: id).filter(\.isRunning)
         memory.withLock { memory in
             for record in records {
-                // The instance's absence must not count as a failure.
-                memory.goneSince[record.id] = nil
-                memory.wasAvailable.remove(record.id)
+                memory.excuseAbsence(of: record.id)
                 memory.resuming.insert(record.id)
             }
         }

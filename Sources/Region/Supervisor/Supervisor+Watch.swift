@@ -53,6 +53,12 @@ extension Supervisor {
         var exchanging: [String: Turn] = [:]
         /// Orders queued until a process accepts them: by role and process id, then by subject.
         var untold: [String: [String: Adoption]] = [:]
+
+        /// For an instance that was stopped on purpose: its absence so far does not count as a failure.
+        mutating func excuseAbsence(of instance: String) {
+            goneSince[instance] = nil
+            wasAvailable.remove(instance)
+        }
     }
 
     /// Watches one process until the region stops or the process's keeper is removed.
@@ -132,6 +138,9 @@ extension Supervisor {
                 sight = .gone(
                     forMilliseconds: Int(since.duration(to: .now) / .milliseconds(1)), wasAvailable: wasAvailable)
             }
+        } else {
+            // Otherwise a writer that is started again would count as lost until its first report.
+            memory.withLock { $0.excuseAbsence(of: record.id) }
         }
         return FailoverPolicy.Member(
             id: record.id, zone: record.zone, tier: record.tier, memoryBytes: record.memoryBytes, sight: sight,
