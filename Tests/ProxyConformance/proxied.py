@@ -28,9 +28,14 @@ def until(condition, seconds, pause=0.05):
         time.sleep(pause)
 
 
+@contextlib.contextmanager
 def once(condition, action):
-    """Runs `action` on another thread as soon as `condition` holds."""
-    threading.Thread(target=lambda: until(condition, 20) and action()).start()
+    """Runs `action` on another thread as soon as `condition` holds, and waits for it at the end of the block."""
+    thread = threading.Thread(target=lambda: until(condition, 20) and action(), daemon=True)
+    thread.start()
+    yield
+    thread.join(30)
+    assert not thread.is_alive(), "the action got no answer"
 
 
 @functools.cache

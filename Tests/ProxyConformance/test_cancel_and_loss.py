@@ -12,8 +12,7 @@ from proxied import once, until
 def test_cancel_reaches_the_right_backend(cluster):
     bystander = cluster.connect()
     c = cluster.connect()
-    once(cluster.primary.is_sleeping, c.cancel)
-    with pytest.raises(psycopg.errors.QueryCanceled):
+    with once(cluster.primary.is_sleeping, c.cancel), pytest.raises(psycopg.errors.QueryCanceled):
         c.execute("SELECT pg_sleep(20)")
     assert bystander.execute("SELECT 1").fetchone()[0] == 1
     assert c.execute("SELECT 2").fetchone()[0] == 2
@@ -347,8 +346,7 @@ def test_a_waiting_query_can_be_cancelled(cluster, padding):
     for h in holders:
         h.execute("SELECT 1")
     waiter = cluster.connect()
-    once(cluster.has_waiting_client, waiter.cancel)
-    with pytest.raises(psycopg.errors.QueryCanceled):
+    with once(cluster.has_waiting_client, waiter.cancel), pytest.raises(psycopg.errors.QueryCanceled):
         waiter.execute("SELECT 1" + " " * padding)
     for h in holders:
         h.rollback()

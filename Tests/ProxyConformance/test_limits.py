@@ -65,8 +65,7 @@ def test_excess_clients_get_an_error_and_can_still_cancel(limited):
     busy, other = cluster.connect(), cluster.connect()
     with pytest.raises(psycopg.OperationalError, match="too many clients already"):
         cluster.connect()
-    once(cluster.primary.is_sleeping, busy.cancel)
-    with pytest.raises(psycopg.errors.QueryCanceled):
+    with once(cluster.primary.is_sleeping, busy.cancel), pytest.raises(psycopg.errors.QueryCanceled):
         busy.execute("SELECT pg_sleep(20)")
     other.close()
     assert until(lambda: refusal(cluster) is None, 5)

@@ -19,14 +19,14 @@ SLOW = f"SELECT SUM(SLEEP(0.2)), COUNT(DISTINCT seq) FROM {sequence(100)}"
 def test_kill_reaches_the_right_backend(maria, spell):
     bystander, killer = maria.connect(), maria.connect()
     c = maria.connect()
-    once(maria.primary.is_sleeping, lambda: run(killer, spell.format(c.thread_id())))
+    killing = once(maria.primary.is_sleeping, lambda: run(killer, spell.format(c.thread_id())))
     if "QUERY" in spell:
-        with pytest.raises(pymysql.err.OperationalError) as info:
+        with killing, pytest.raises(pymysql.err.OperationalError) as info:
             run(c, SLOW)
         assert info.value.args[0] == 1317
         assert one(c, "SELECT 2") == 2
     else:
-        with pytest.raises(pymysql.err.OperationalError):
+        with killing, pytest.raises(pymysql.err.OperationalError):
             run(c, "SELECT SLEEP(20)")
         with pytest.raises(pymysql.err.MySQLError):
             run(c, "SELECT 1")
@@ -81,8 +81,8 @@ def test_clients_queue_and_time_out(maria):
         assert answer.result() == 5
     run(holders[0], "BEGIN")
     killer = maria.connect(user="boss", password="boss")
-    once(maria.has_waiting_client, lambda: run(killer, f"KILL QUERY {waiter.thread_id()}"))
-    with pytest.raises(pymysql.err.OperationalError) as info:
+    killing = once(maria.has_waiting_client, lambda: run(killer, f"KILL QUERY {waiter.thread_id()}"))
+    with killing, pytest.raises(pymysql.err.OperationalError) as info:
         run(waiter, "SELECT 6")
     assert info.value.args[0] == 1317
     for h in holders:
@@ -130,8 +130,8 @@ def test_a_query_pipelined_behind_a_lost_one_never_runs(maria):
 
 def test_a_killed_backend_is_an_error_not_a_disconnect(maria):
     c, boss = maria.connect(), maria.primary.connect()
-    once(maria.primary.is_sleeping, lambda: run(boss, f"KILL {backend(maria, c)}"))
-    with pytest.raises(pymysql.err.OperationalError):
+    killing = once(maria.primary.is_sleeping, lambda: run(boss, f"KILL {backend(maria, c)}"))
+    with killing, pytest.raises(pymysql.err.OperationalError):
         run(c, "SELECT SLEEP(20)")
     assert one(c, "SELECT 1") == 1
     t = maria.connect()
@@ -223,8 +223,8 @@ def test_two_proxies_forward_kills(maria_peers):
     one_proxy, other_port = maria_peers
     c = one_proxy.connect()
     killer = one_proxy.connect(port=other_port)
-    once(one_proxy.primary.is_sleeping, lambda: run(killer, f"KILL QUERY {c.thread_id()}"))
-    with pytest.raises(pymysql.err.OperationalError) as info:
+    killing = once(one_proxy.primary.is_sleeping, lambda: run(killer, f"KILL QUERY {c.thread_id()}"))
+    with killing, pytest.raises(pymysql.err.OperationalError) as info:
         run(c, SLOW)
     assert info.value.args[0] == 1317
 
