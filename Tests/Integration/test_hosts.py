@@ -705,16 +705,21 @@ def test_a_successor_stays_the_supervisor_when_given_its_invitation_again(make_r
     assert until("the machine answers", successor.status).get("host") is None
 
 
+def stopped_without_invitations(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    wait_all(machines.region, 1)
+    for machine in machines.by_zone.values():
+        machine.down()
+    shutil.rmtree(machines.region.directory / "hosts")
+    return machines
+
+
 @pytest.mark.long
 def test_a_host_changes_its_authority_only_on_request(make_region):
     """To a host, a region with a new certificate authority looks like another region."""
-    machines = Machines(make_region, "--take-over-after", "0")
+    machines = stopped_without_invitations(make_region)
     region = machines.region
-    wait_all(region, 1)
-    for machine in machines.by_zone.values():
-        machine.down()
     shutil.rmtree(region.directory / "tls")
-    shutil.rmtree(region.directory / "hosts")
     region.command("up", "--detach", "--timeout", 1, check=False)
     for zone in "bc":
         host, invitation = machines.by_zone[zone], region.directory / f"hosts/{zone}.json"
@@ -731,16 +736,11 @@ def test_a_host_changes_its_authority_only_on_request(make_region):
 
 @pytest.mark.long
 def test_an_interrupted_creation_of_a_new_authority_is_completed(make_region):
-    machines = Machines(make_region, "--take-over-after", "0")
-    region = machines.region
-    wait_all(region, 1)
-    for machine in machines.by_zone.values():
-        machine.down()
+    region = stopped_without_invitations(make_region).region
     # As if `up` had been killed just after writing the key.
     for file in (region.directory / "tls").iterdir():
         if file.name != "authority.key":
             file.unlink()
-    shutil.rmtree(region.directory / "hosts")
     result = region.command("up", "--detach", "--timeout", 1, check=False)
     until("the invitation is written", (region.directory / "hosts/b.json").exists, 30, context=lambda: result.stderr)
 
