@@ -108,3 +108,11 @@ def test_a_failed_export_leaves_nothing_behind(region, name, more, said):
     result = region.command("volume", "export", region.directory / name, *more, check=False)
     assert result.returncode != 0 and said in result.stderr and len(result.stderr.splitlines()) == 1
     assert set(region.directory.iterdir()) == before
+
+
+def test_an_export_refuses_a_dangling_link_before_it_writes(region, tmp_path):
+    link = tmp_path / "link.tar"
+    link.symlink_to("missing.tar")
+    result = region.command("volume", "export", link, check=False)
+    assert result.returncode != 0 and f"{link} exists" in result.stderr, result.stderr
+    assert list(tmp_path.iterdir()) == [link] and link.is_symlink()

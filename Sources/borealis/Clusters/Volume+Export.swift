@@ -45,8 +45,9 @@ extension Volume {
             guard let part = try PartialFile.create("\(file).part") else {
                 throw RegionError("another export is writing \(file)", remedy: "wait for it, or specify a new file")
             }
-            // Checked under the lock, because another export may have just finished.
-            guard access(file, F_OK) != 0 else { throw RegionError("\(file) exists", remedy: "specify a new file") }
+            // Checked under the lock, because another export may have just finished. A dangling link counts too.
+            var info = stat()
+            guard lstat(file, &info) != 0 else { throw RegionError("\(file) exists", remedy: "specify a new file") }
             let bytes = try write(export, to: FileHandle(fileDescriptor: part.descriptor, closeOnDealloc: false))
             try part.finish(as: file)
             return bytes
