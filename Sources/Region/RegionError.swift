@@ -19,6 +19,10 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
             remedy: "ask the region's supervisor: `borealis status` says where it is")
     }
 
+    static func noInstance(in cluster: String) -> RegionError {
+        RegionError("\(cluster) has no instance", remedy: "add one with `borealis instance add --cluster \(cluster)`")
+    }
+
     /// The error for starting on a data directory that a supervisor holds. `pid` is nil if the lock file names none.
     static func isRunning(_ pid: Int32?) -> RegionError {
         RegionError(

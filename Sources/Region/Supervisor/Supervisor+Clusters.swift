@@ -89,6 +89,25 @@ extension Supervisor {
 
     // MARK: - Clusters
 
+    func cluster(_ id: String) throws -> ClusterRecord {
+        guard let found = try setup.metadata.cluster(id) else {
+            throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
+        }
+        return found
+    }
+
+    /// - Throws: what the operator must do before the cluster's writer can start
+    func checkHasWriter(_ cluster: ClusterRecord) throws {
+        guard try setup.metadata.instance(cluster.writer)?.isRunning == true else { throw try noWriter(in: cluster.id) }
+        if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
+    }
+
+    /// The error for a cluster whose writer is missing or stopped.
+    func noWriter(in cluster: String) throws -> RegionError {
+        if try setup.metadata.instances(of: cluster).isEmpty { return .noInstance(in: cluster) }
+        return RegionError("\(cluster) is stopped", remedy: "run `aws rds start-db-cluster` first")
+    }
+
     private func ensureCluster(_ command: ClusterCommand, _ content: ClusterContent?) throws -> String {
         let id = try named(command.cluster)
         let cluster = try setup.metadata.cluster(id) ?? makeCluster(id, command, content)

@@ -47,29 +47,12 @@ extension Supervisor {
         }
     }
 
-    func cluster(_ id: String) throws -> ClusterRecord {
-        guard let found = try setup.metadata.cluster(id) else {
-            throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
-        }
-        return found
-    }
-
     /// - Parameter changed: what is about to happen to the cluster, such as `backtracked`
     func checkStandsAlone(_ cluster: ClusterRecord, toBe changed: String) throws {
         guard let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared else { return }
         throw RegionError(
             "\(cluster.id) is in a global cluster, and the copies in other regions would not be \(changed) with it",
             remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
-    }
-
-    /// - Throws: what the operator must do before the cluster's writer can start
-    func checkHasWriter(_ cluster: ClusterRecord) throws {
-        let members = try setup.metadata.instances(of: cluster.id)
-        guard !members.isEmpty else { throw RegionError.noInstance(in: cluster.id) }
-        guard members.contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
-            throw RegionError("\(cluster.id) is stopped", remedy: "run `aws rds start-db-cluster` first")
-        }
-        if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
     }
 
     /// For a volume that is created only after the engines have stopped, which they should not do in vain.
@@ -197,11 +180,5 @@ extension Supervisor {
             _ = try? client(ofInstance: id).send(request, timeoutSeconds: 5)
         case .zones: keeper(ofRole: RoleKind.instance.role(id))?.signal(SIGKILL)
         }
-    }
-}
-
-extension RegionError {
-    static func noInstance(in cluster: String) -> RegionError {
-        RegionError("\(cluster) has no instance", remedy: "add one with `borealis instance add --cluster \(cluster)`")
     }
 }

@@ -25,10 +25,7 @@ extension Supervisor {
     func failOver(_ command: ClusterCommand) throws -> String {
         let id = try clusterID(command.cluster)
         let cluster = try self.cluster(id)
-        guard let writer = cluster.writer else {
-            try checkHasWriter(cluster)
-            throw RegionError("the cluster \(id) has no writer", remedy: "add an instance first")
-        }
+        guard let writer = cluster.writer else { throw try noWriter(in: id) }
         guard !cluster.isPaused else { throw RegionError("\(id) has just been paused", remedy: "try again") }
         let records = try setup.metadata.instances(of: id)
         if let target = command.instance {
