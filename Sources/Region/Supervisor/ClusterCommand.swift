@@ -107,6 +107,7 @@ package struct ClusterCommand: Codable, Sendable {
     /// The snapshot's name.
     package var snapshot: String?
     package var isRunning: Bool?
+    /// Numbers an instance's starts. Only the API sends it, and does so with every `ensureInstance`.
     package var generation: Int?
     /// If true, `ensureInstance` only changes an instance, and creates none.
     package var mustExist: Bool?
@@ -129,6 +130,9 @@ package struct ClusterCommand: Codable, Sendable {
     package var endpoint: EndpointCommand?
     package var proxy: ProxyCommand?
     package var global: GlobalPart?
+
+    /// Whether this is an `ensureInstance` from the API rather than from the command line.
+    var ensuresInstanceForAPI: Bool { generation != nil }
 
     package init(_ action: Action, cluster: String? = nil, instance: String? = nil) {
         self.action = action

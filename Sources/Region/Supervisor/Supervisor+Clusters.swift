@@ -231,7 +231,7 @@ extension Supervisor {
         if record != known {
             if known == nil {
                 // A reader added outside the API would run without a writer, or never start.
-                if command.generation == nil, try !setup.metadata.instances(of: cluster).isEmpty {
+                if !command.ensuresInstanceForAPI, try !setup.metadata.instances(of: cluster).isEmpty {
                     try checkHasWriter(self.cluster(cluster))
                 }
                 let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
