@@ -245,6 +245,8 @@ extension Supervisor {
                     }
                 }
             }
+            // Otherwise a writer that is started again would count as lost from the save until its first report.
+            if known?.isRunning == false { memory.withLock { $0.excuseAbsence(of: id) } }
             try setup.metadata.save(record)
             CrashPoint.pass("instance-recorded")
         }

@@ -138,9 +138,6 @@ extension Supervisor {
                 sight = .gone(
                     forMilliseconds: Int(since.duration(to: .now) / .milliseconds(1)), wasAvailable: wasAvailable)
             }
-        } else {
-            // Otherwise a writer that is started again would count as lost until its first report.
-            memory.withLock { $0.excuseAbsence(of: record.id) }
         }
         return FailoverPolicy.Member(
             id: record.id, zone: record.zone, tier: record.tier, memoryBytes: record.memoryBytes, sight: sight,
