@@ -42,8 +42,9 @@ package struct LocalAuthority {
     /// The key is written first and never replaced, so a crash cannot leave a certificate with the wrong key.
     package init(directory: String, now: @escaping @Sendable () -> Date = { Date() }) throws {
         let base = "\(directory)/authority"
-        let isUsed = try Self.isUsed(in: directory)
-        let hasKey = try Directory.names(in: directory).contains { $0.hasSuffix(".key") }
+        let names = try Directory.names(in: directory)
+        let isUsed = names.contains(where: Self.isCertificate)
+        let hasKey = names.contains { $0.hasSuffix(".key") }
         if !isUsed, !hasKey { try Self.save(P256.Signing.PrivateKey(), to: base) }
         let old = isUsed ? try Self.load(base).certificate : nil
         if old.map({ Self.isDue($0, now: now()) }) ?? true {
@@ -68,8 +69,10 @@ package struct LocalAuthority {
 
     /// Whether `directory` holds any certificate. A key alone is left from an interrupted creation.
     static func isUsed(in directory: String) throws -> Bool {
-        try Directory.namesIfPresent(in: directory).contains { $0.hasSuffix(".pem") }
+        try Directory.namesIfPresent(in: directory).contains(where: isCertificate)
     }
+
+    private static func isCertificate(_ name: String) -> Bool { name.hasSuffix(".pem") }
 
     /// The identity of a process, made or renewed if it has to be.
     ///
