@@ -190,13 +190,16 @@ def test_readers_reboot_and_change(api, trio):
 
 
 def test_stop_and_start_as_a_whole(api, trio):
+    endpoint = api.cluster(trio)["Endpoint"]
+    ask(endpoint, "INSERT INTO t VALUES (4714) RETURNING n")
+    rows = ask(endpoint, "SELECT count(*) FROM t")
     api.rds.stop_db_cluster(DBClusterIdentifier=trio)
     until("the cluster has stopped", lambda: api.cluster(trio)["Status"] == "stopped", 90)
     api.rds.start_db_cluster(DBClusterIdentifier=trio)
     api.wait("db_cluster_available", DBClusterIdentifier=trio)
     wait_settled(api, trio)
     cluster = api.cluster(trio)
-    assert ask(cluster["Endpoint"], "SELECT count(*) > 1000 FROM t") is True
+    assert ask(cluster["Endpoint"], "SELECT count(*) FROM t") == rows > 1000
     # The endpoint learns of the readers a moment after the API does, and leads to the writer until then.
     until("the endpoint leads to a reader", lambda: ask(cluster["ReaderEndpoint"], "SELECT pg_is_in_recovery()"), 30)
 
