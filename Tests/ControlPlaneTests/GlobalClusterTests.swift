@@ -306,6 +306,26 @@ import Testing
         #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.there)
     }
 
+    @Test(.mustEnd) func `a secondary that is removed before it is created fails and can be deleted`() async throws {
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
+        let global = try await self.global()
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("d"))
+        // A secondary has no password of its own, and the record no longer lists this one.
+        try await fixture.keeper.update { state in
+            state.learn([global])
+            state.clusters["d"]?.password = nil
+            state.clusters["d"]?.globalCluster = global.id
+        }
+        await plane.refuseGlobalParts()
+        let work = try startReconciler(fixture, plane)
+        defer { work.cancel() }
+        try await fixture.reconcile(plane) { $0.clusters["d"]?.globalCluster == nil }
+        let found = try await fixture.perform("DescribeDBClusters", ["DBClusterIdentifier": "d"])
+        #expect(found["DBClusters"]?.list?.first?["Status"]?.string == "failed")
+        _ = try await fixture.perform("DeleteDBCluster", ["DBClusterIdentifier": "d", "SkipFinalSnapshot": true])
+        try await fixture.reconcile(plane) { $0.clusters["d"] == nil }
+    }
+
     @Test(.mustEnd) func `a removed member that cannot be promoted says so and can be deleted`() async throws {
         let fixture = try await ServiceFixture()
         let plane = ScriptedPlane()

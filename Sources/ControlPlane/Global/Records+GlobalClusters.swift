@@ -186,6 +186,11 @@ extension GlobalClusterRecord {
     }
 }
 
+extension ClusterRecord {
+    /// Whether it was requested as a secondary and is not created yet. Only a primary can give it users and data.
+    var needsPrimary: Bool { status == .creating && password == nil && origin == nil }
+}
+
 extension DesiredState {
     /// Carries out a request in the deciding region, and returns the changed record.
     mutating func perform(

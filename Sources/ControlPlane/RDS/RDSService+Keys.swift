@@ -56,7 +56,8 @@ extension RDSService {
 extension ClusterRecord {
     /// The status of the cluster or one of its instances, as shown to clients.
     func shown(_ status: ResourceStatus) -> String {
-        isLocked == true && status == .available
+        if status == .creating, needsPrimary, globalCluster == nil { return "failed" }
+        return isLocked == true && status == .available
             ? "inaccessible-encryption-credentials-recoverable" : status.rawValue
     }
 }
