@@ -16,11 +16,13 @@ package actor GlobalReconciler {
     /// How long to keep asking other regions at startup whether this one still has the primary cluster.
     private static let wordPatience: Duration = .seconds(15)
     /// A switchover is cancelled if its target does not catch up within this time.
-    ///
-    /// It is also the lag at which a secondary counts as disconnected, and that limit must not be the longer one. The
-    /// target of a cancelled switchover is then refused until it replays a new heartbeat. An earlier retry could take
-    /// the former end of the log for the final one, and lose the commits made since.
     private static let catchUpSecondsMax: Int64 = 60
+    /// The lag at which a secondary counts as disconnected.
+    ///
+    /// The target of a cancelled switchover must be past it, so that it is refused until it replays a new heartbeat. An
+    /// earlier retry could take the former end of the log for the final one, and lose the commits made since. The
+    /// margin covers the heartbeats that the primary writes before it stops, and the age of the target's report.
+    private static let lagSecondsMax = catchUpSecondsMax / 2
 
     private let keeper: StateKeeper
     private let plane: any DataPlane
@@ -113,7 +115,7 @@ package actor GlobalReconciler {
             return nil
         }
         // A secondary that has lost its replication stream reports an ever-growing lag.
-        let lag = writer?.lagMilliseconds.flatMap { $0 < Self.catchUpSecondsMax * 1000 ? $0 : nil }
+        let lag = writer?.lagMilliseconds.flatMap { $0 < Self.lagSecondsMax * 1000 ? $0 : nil }
         return RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed.lossTerm)
     }
 
