@@ -12,7 +12,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from conftest import PASSWORD, lasting, running
-from harness.region import is_alive, kill, until
+from harness.region import is_alive, kill, moment, until
 from test_resources import refused
 
 
@@ -555,4 +555,28 @@ def test_an_instance_is_available_only_once_the_endpoint_listens():
         finally:
             kill(process, signal.SIGCONT)
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+        assert ask(api, name, "SELECT 1") == 1
+
+
+@pytest.mark.long
+def test_the_backtrack_command_ends_when_its_cluster_is_stopped():
+    with running("--no-demo") as api:
+        name, region = api.create(DatabaseName="shop"), api.region
+        then, before = moment(), region.cluster()
+        line = [region.program, "backtrack", "--cluster", name, "--to", then, "--data", region.directory]
+        # A frozen engine holds the backtrack, and a frozen command cannot see the cluster come up before the stop.
+        kill(before["writer"]["pid"], signal.SIGSTOP)
+        with subprocess.Popen(line, stderr=subprocess.PIPE, text=True) as command:
+            try:
+                until("the backtrack stops the engine", lambda: region.cluster()["status"] == "backtracking")
+                command.send_signal(signal.SIGSTOP)
+                api.rds.stop_db_cluster(DBClusterIdentifier=name)
+                kill(before["writer"]["pid"], signal.SIGCONT)
+                until("the volume is switched", lambda: region.cluster()["volume"] != before["volume"])
+                until("the cluster is stopped", lambda: api.cluster(name)["Status"] == "stopped")
+            finally:
+                command.send_signal(signal.SIGCONT)
+            assert "was stopped" in command.communicate()[1] and command.returncode != 0
+        api.rds.start_db_cluster(DBClusterIdentifier=name)
+        api.wait("db_cluster_available", DBClusterIdentifier=name)
         assert ask(api, name, "SELECT 1") == 1

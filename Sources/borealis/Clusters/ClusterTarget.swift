@@ -58,6 +58,12 @@ struct ClusterTarget: ParsableArguments {
             guard let now = try region.clusters().first(where: { $0.id == cluster }) else {
                 throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
             }
+            // A writer that is to start again is listed, even while its state is `stopped`.
+            if now.status == .stopped, now.writer == nil {
+                throw RegionError(
+                    "\(cluster) was stopped before it accepted connections",
+                    remedy: "the operation continues when it starts: see `aws rds start-db-cluster`")
+            }
             return (now.isReady ? now : nil, "\(cluster): \(now.progress)")
         }
     }
