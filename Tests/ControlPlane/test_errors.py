@@ -553,6 +553,12 @@ def test_refused_values(api, names, operation, code, arguments):
     assert (said["Error"]["Code"], said["ResponseMetadata"]["HTTPStatusCode"]) == (code, 400), said
 
 
+@pytest.mark.parametrize("verb", ["Start", "Stop"])
+def test_an_instance_starts_and_stops_only_with_its_cluster(api, verb):
+    with pytest.raises(ClientError, match=f"InvalidParameterCombination.*use {verb}DBCluster on demo"):
+        method(api.once, f"{verb}DBInstance")(DBInstanceIdentifier="demo-1")
+
+
 PAGED = [
     "DescribeDBClusters", "DescribeDBInstances", "DescribeDBClusterEndpoints", "DescribeDBClusterParameterGroups",
     "DescribeDBParameterGroups", "DescribeDBSubnetGroups", "DescribeEvents", "DescribeEventSubscriptions",

@@ -11,6 +11,8 @@ extension RDSService {
         "ModifyDBInstance": { try await $0.modifyInstance($1) },
         "DeleteDBInstance": { try await $0.deleteInstance($1) },
         "RebootDBInstance": { try await $0.rebootInstance($1) },
+        "StartDBInstance": { try $0.refuseInstance($1, for: "StartDBCluster") },
+        "StopDBInstance": { try $0.refuseInstance($1, for: "StopDBCluster") },
     ]
 
     private static let unsupported = [
@@ -328,6 +330,13 @@ extension RDSService {
             state.instances[record.id] = record
             return ["DBInstance": describe(record, cluster, state)]
         }
+    }
+
+    /// As at AWS, an Aurora instance starts and stops only with its cluster.
+    private func refuseInstance(_ input: Input, for operation: String) throws -> AWSValue {
+        let record = try instance(input.required("DBInstanceIdentifier"), in: state)
+        throw AWSError.invalidCombination(
+            "Aurora DB instances are not eligible for stopping and starting: use \(operation) on \(record.cluster).")
     }
 
     private func deleteInstance(_ input: Input) async throws -> AWSValue {
