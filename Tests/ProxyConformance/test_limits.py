@@ -152,6 +152,30 @@ def test_an_initial_query_that_hangs_is_cancelled_and_frees_its_slot(limited):
         assert all(pool["opening"] == "0" for pool in cluster.show("pools"))
 
 
+@pytest.mark.long
+def test_a_mysql_initial_query_that_hangs_is_killed(maria):
+    """It waits for a row lock: in SLEEP or GET_LOCK, the server would notice the closed connection by itself."""
+    text, query = maria.config.read_text(), "SELECT n FROM app.held FOR UPDATE"
+    maria.primary.run("CREATE TABLE app.held (n int PRIMARY KEY)", "INSERT INTO app.held VALUES (1)")
+    try:
+        with maria.connect() as c, maria.primary.connect() as gate, gate.cursor() as cursor:
+            def waiting():
+                cursor.execute("SELECT id FROM information_schema.processlist WHERE info = %s", (query,))
+                return set(cursor.fetchall())
+
+            gate.begin()
+            cursor.execute(query)
+            maria.reconfigure(text.replace("timeout_seconds: 15", f"timeout_seconds: 1, init_query: {query}"))
+            with pytest.raises(pymysql.err.MySQLError):
+                maria.value(c, "SELECT 1")
+            assert (hanging := until(waiting, 5))
+            # The server's own lock timeout is 50 s.
+            assert until(lambda: not hanging & waiting(), 30)
+    finally:
+        maria.reconfigure(text)
+        maria.primary.run("DROP TABLE app.held")
+
+
 def flood(raw, message):
     """Sends the same data repeatedly without reading responses, until no more is accepted."""
     many, sent = message * 10_000, 0
