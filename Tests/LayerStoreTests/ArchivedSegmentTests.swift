@@ -2,6 +2,8 @@
 
 import LayerCore
 import LayerStore
+import LogWire
+import NIOCore
 import Testing
 import VolumeModel
 
@@ -53,6 +55,35 @@ import VolumeModel
         copied = try Self.advance(&quick, to: store, keeping: held)
         #expect(copied > 0)
         #expect(quick.isReadable(at: held))
+    }
+
+    /// Whoever can write to the object store can also compute a checksum.
+    @Test func `a manifest with impossible values is an error`() throws {
+        let scratch = Scratch()
+        let store = try openStore(scratch.path)
+        var log = TestLog()
+        var segment = ArchivedSegment(TestLog.volume, .namespace)
+        try Self.write(1, &log, to: [store])
+        _ = try Self.advance(&segment, to: store, keeping: log.position)
+        let good = segment.encoded
+        func forged(_ changes: [Int: [UInt8]]) throws -> ArchivedSegment {
+            var bytes = good
+            bytes.moveWriterIndex(to: bytes.writerIndex - 4)
+            for (offset, values) in changes { bytes.setBytes(values, at: offset) }
+            let checksum = bytes.checksum
+            bytes.writeInteger(checksum, endianness: .little)
+            return try ArchivedSegment(TestLog.volume, .namespace, decoding: bytes)
+        }
+        // The layer's length; an image whose first key is above its last.
+        #expect(throws: LayerStoreError.self) { try forged([147: [0xff]]) }
+        #expect(throws: LayerStoreError.self) { try forged([80: [2], 116: [9]]) }
+
+        var exhausted = try forged([28: [0xff, 0xff, 0xff, 0xff]])
+        try Self.write(1, &log, to: [store])
+        #expect(throws: LayerStoreError.numbersExhausted) {
+            try Self.advance(&exhausted, to: store, keeping: log.position)
+        }
+        withExtendedLifetime(scratch) {}
     }
 
     @Test func `a layer already backed up from another node is not copied again`() throws {

@@ -134,6 +134,9 @@ struct Manifest: Hashable, Sendable {
 }
 
 extension LayerDescriptor {
+    /// Far beyond any real layer, and small enough that a sum of lengths cannot overflow.
+    private static let bytesMax: UInt64 = 1 << 40
+
     func encode(into bytes: inout ByteBuffer) {
         bytes.writeMultipleIntegers(
             number, kind.rawValue, UInt8(0), UInt16(0), start.value, end.value, through.value, endianness: .little)
@@ -149,7 +152,8 @@ extension LayerDescriptor {
                 endianness: .little, as: (UInt32, UInt8, UInt8, UInt16, UInt64, UInt64, UInt64).self),
             let (firstFile, firstBlock, lastFile, lastBlock, length, count) = bytes.readMultipleIntegers(
                 endianness: .little, as: (UInt64, UInt64, UInt64, UInt64, UInt64, UInt32).self),
-            let kind = LayerKind(rawValue: kind), Int(count) * 8 <= bytes.readableBytes
+            let kind = LayerKind(rawValue: kind), Int(count) * 8 <= bytes.readableBytes, length <= Self.bytesMax,
+            kind != .image || (firstFile, firstBlock) <= (lastFile, lastBlock)
         else { return nil }
         var points: [LSN] = []
         for _ in 0..<count {

@@ -99,6 +99,7 @@ package struct ArchivedSegment: Sendable {
             if let known = manifest.layers.first(where: { $0.covers(archived) && fits($0) }) {
                 (archived.number, archived.bytes) = (known.number, known.bytes)
             } else {
+                guard manifest.numbersBelow < UInt32.max else { throw LayerStoreError.numbersExhausted }
                 // Never reused, even if the copy fails: the object store may still complete an unanswered request.
                 archived.number = manifest.numbersBelow
                 manifest.numbersBelow += 1
