@@ -34,6 +34,16 @@ import VolumeModel
         }
     }
 
+    /// With another digest, no existing backup would open.
+    @Test func `a sealed note's data key is bound to the documented digest`() throws {
+        var fixed = note
+        fixed.majorVersion = 15
+        fixed.password.sealed = Data([1, 2, 3])
+        let stored = try fixed.sealed(for: volume, keys)
+        let context = "volume vol-0000000000000007 note b6nQhvRczGC6Ssoi3IGnJz0Whj+NUNWBlL0q4GH19Ew="
+        #expect(try keys.unwrap(stored.dataKey, context: context) == dataKey)
+    }
+
     @Test func `a note with a name in the API opens, also for a version that ignores it`() throws {
         var renamed = note
         renamed.apiName = "shop-old"

@@ -68,6 +68,23 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
                 + "0000000000000000ff9d6a8f")
     }
 
+    @Test func `an export matches the expected bytes`() throws {
+        let scratch = Scratch()
+        let store = try openStore(scratch.path)
+        try store.cut(batches: log.batches, upTo: log.position)
+        let export = try store.export()
+        var description = ByteBuffer()
+        export.description.encode(into: &description)
+        let expected =
+            "424558504f525431fa00000000000000fa00000000000000000000000000000000000000000000000000000000000000"
+            + "0100000001000000010000000000000000000000fa00000000000000fa00000000000000020000000000000000000000"
+            + "00000000020000000000000001000000000000003e02000000000000000000002e01000000000000"
+        #expect(hex(description.readableBytesView) == expected)
+        let front = try export.read(layer: 1, offset: 0, count: 24)
+        #expect(hex(front.readableBytesView) == "010000007500000002000000000000000000000000000000")
+        withExtendedLifetime(scratch) {}
+    }
+
     @Test func `a clone's manifest names the volume whose layers it shares`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)

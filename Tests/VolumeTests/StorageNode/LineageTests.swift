@@ -67,6 +67,20 @@ import VolumeModel
         try withHost { #expect($0.status().map(\.state) == [.failed]) }
     }
 
+    /// The file is directory 9's. It has generation 4 of directory 7, its own generation 3, and a1 as rolled back.
+    @Test func `a file in the documented format is read`() throws {
+        try withHost { _ in }
+        let text = "QlhMSU5FQTFjin03CQAAAAAAAAACAAAABwAAAAAAAAAEAAAAAAAAAAkAAAAAAAAAAwAAAAAAAAABAAAAAWE="
+        let content = try #require(Data(base64Encoded: text))
+        try content.write(to: file)
+        try withHost { host in
+            #expect(host.status().map(\.state) == [.failed])
+            var bytes = try host.answer(.lineage(peer))
+            let answer = try #require(Lineage(readingFrom: &bytes))
+            #expect(answer.owner == 9 && answer.generation(of: 7) == 4)
+        }
+    }
+
     @Test func `a node that joins after the rollback is not blamed for it`() throws {
         try rollBack()
         try withHost { host in

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Crypto
+import Foundation
 import Keyring
 import NIOCore
 import StorageNode
@@ -53,6 +54,13 @@ import VolumeModel
         let texts = payloads.map { $0.getSlice(at: Sealer.saltBytes, length: 100)! }
         #expect(texts[0] != texts[1])
         for payload in payloads + payloads { #expect(sealers[0].open(payload, header(2)) == records) }
+    }
+
+    @Test func `a compressed and salted payload in the documented format opens`() throws {
+        let text = "CAcGBQQDAgEC/9L/1r3oqb0yVYlYwbs9Va247/aJH5+U3i8kkpHvrditkziEnJjOmrUJ/Dh7facPjw=="
+        let payload = ByteBuffer(bytes: try #require(Data(base64Encoded: text)))
+        let sealer = PartSealer(group: .namespace, dataKey: DataKey(data: Data(repeating: 9, count: 32)))
+        #expect(sealer.open(payload, header(2)) == ByteBuffer(repeating: 7, count: 4096))
     }
 
     @Test func `a payload of an older version, which has no salt, opens`() {

@@ -116,6 +116,62 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         }
     }
 
+    @Test func `messages, replies and journaled values encode to the expected bytes and round-trip`() {
+        func check<Value: WireValue & Equatable>(_ value: Value, _ bytes: String) {
+            var buffer = ByteBuffer()
+            value.write(to: &buffer)
+            let (written, read) = (hex(buffer.readableBytesView), Value(readingFrom: &buffer))
+            #expect(written == bytes)
+            #expect(read == value)
+        }
+        let epoch = VolumeEpoch(3)
+        let stamp = Tenure.Stamp(epoch: epoch, revision: 4)
+        let members = Membership(epoch: MembershipEpoch(2), sets: [[Self.a1]])
+        let membersBytes = "0200000001000000010000000161"
+        let tenure = Tenure(membership: members, revision: 4)
+        let tenureBytes = "0400000000000000\(membersBytes)00000000"
+        let floor = Floor(lsn: LSN(9), previous: LSN(8), ends: [GroupEnd(group: GroupID(1), end: LSN(7))])
+        let floorBytes = "0900000000000000080000000000000001000000010000000700000000000000"
+        let summary = SegmentSummary(scl: LSN(7), knownVDL: LSN(6), stamp: stamp, held: [])
+        let report = SegmentReport(
+            promised: epoch, claimant: 0x99, tenure: tenure, knownVDL: LSN(6), complete: LSN(7), tail: floor,
+            headers: [Self.header])
+        let reportBytes = [
+            "04030000009900000000000000", tenureBytes, "06000000000000000700000000000000", floorBytes, "01000000",
+            Self.headerBytes, "00000000",
+        ].joined()
+        check(SegmentMessage.push(Self.header, epoch: epoch), "02\(Self.headerBytes)03000000")
+        check(SegmentMessage.repair(Self.header), "03\(Self.headerBytes)")
+        check(SegmentMessage.install(tenure), "05\(tenureBytes)")
+        check(SegmentMessage.vdl(LSN(6), epoch: epoch), "06060000000000000003000000")
+        check(SegmentMessage.pull(end: LSN(6), epoch: epoch), "07060000000000000003000000")
+        check(SegmentMessage.summary(summary), "080700000000000000060000000000000003000000040000000000000000")
+        check(SegmentMessage.tooOld(floor: LSN(6)), "090600000000000000")
+        check(SegmentReply.pushed(epoch: epoch, end: LSN(6)), "02030000000600000000000000")
+        check(SegmentReply.installed(stamp, scl: LSN(6)), "0303000000040000000600000000000000")
+        check(SegmentReply.report(report), reportBytes)
+        check(SegmentReply.batch(Self.header), "05\(Self.headerBytes)")
+        check(SegmentReply.refused(.staleEpoch(epoch)), "060103000000")
+        check(Refusal.needsTenure(stamp), "020300000004000000")
+        check(Refusal.staleMembership(members), "03\(membersBytes)")
+        check(Refusal.notMember(members), "04\(membersBytes)")
+        check(Refusal.noSegment, "05")
+        check(Refusal.missing(LSN(6)), "060600000000000000")
+        check(Refusal.malformed, "07")
+        check(
+            Lineage(owner: 2, generations: [2: 5, 1: 6]),
+            "0200000000000000020000000100000000000000060000000000000002000000000000000500000000000000")
+        for (record, bytes) in [
+            (Durable.tenure(tenure), "04" + tenureBytes), (Durable.floor(floor), "05" + floorBytes),
+        ] {
+            let written = encoded { buffer in
+                buffer.writeLittle(record.kind)
+                record.writeBody(to: &buffer)
+            }
+            #expect(written == bytes)
+        }
+    }
+
     @Test func `a response too large for one frame is split across several`() {
         #expect(Frame.answer(to: 7, Self.payload).count == 1)
         let body = ByteBuffer(repeating: 5, count: Frame.longest)
@@ -159,7 +215,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         }
     }
 
-    @Test func `every call is read back`() {
+    @Test func `every call encodes to the expected bytes and is read back`() {
         let v = Self.volume
         let n = Self.a1
         let calls: [ServiceCall] = [
@@ -180,15 +236,34 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
                 tenure: Tenure(
                     membership: Membership(epoch: MembershipEpoch(1), sets: [[n]]),
                     groups: [GroupPlacement(group: .namespace, nodes: [n])])),
+            .lineage(Lineage(owner: 2)),
+        ]
+        let expected: [String] = [
+            "018877665544332211020000000161030000000000000004000000000000000500000006000000000000000700000000"
+                + "000000",
+            "028877665544332211016106000000000000000700000000000000",
+            "038877665544332211020000000161030000000000000004000000000000000500000006000000000000000700000000"
+                + "000000",
+            "048877665544332211020000000161030000000000000004000000",
+            "05",
+            "0688776655443322110200000001610300000000000000",
+            "07010000000000000002000000030000000000000004000000",
+            "08887766554433221101610700000000000000",
+            "09887766554433221101610200000000000000030000000000000004000000",
+            "0a88776655443322110161",
+            "0b88776655443322110100000001610900000003000000",
+            "0c88776655443322110161",
+            "0d8877665544332211010000000161070000000000000009000000000000000200000000000000010000000000000001"
+                + "000000010000000100000001610100000000000000010000000161",
+            "0e020000000000000000000000",
         ]
         for (number, call) in calls.enumerated() {
             var buffer = ByteBuffer()
             call.write(to: &buffer)
             #expect(buffer.getInteger(at: 0, as: UInt8.self) == UInt8(number + 1))
+            #expect(hex(buffer.readableBytesView) == expected[number])
             #expect(ServiceCall(readingFrom: &buffer) == call)
         }
-        #expect(
-            encoded { calls[10].write(to: &$0) } == "0b88776655443322110100000001610900000003000000")
         var buffer = ByteBuffer()
         ServiceCall.inventory(namespaceOf: v).write(to: &buffer)
         #expect(ServiceCall(readingFrom: &buffer) == .inventory(namespaceOf: v))
