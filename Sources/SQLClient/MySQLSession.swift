@@ -13,6 +13,9 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private static let deadlock: UInt16 = 1213
     /// A changed record, a lock timeout and a full lock table. Settings decide whether these end the transaction.
     private static let conflicts: Set<UInt16> = [1020, 1205, 1206]
+    /// Overrides the server's defaults and `init_connect`. Without autocommit, a statement outside a transaction would
+    /// be rolled back when its session ends. The collation is the one that the login asks for.
+    private static let settings = "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, autocommit = 1"
 
     private let server: SQLServer
     private let login: SQLLogin
@@ -32,6 +35,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         self.stream = stream
         self.buffer = buffer
         stream.beginStatements()
+        try command(Self.settings)
         guard let database = login.database else { return }
         try send(.initDatabase) { $0.writeString(database) }
         _ = try answer()

@@ -360,3 +360,20 @@ def test_a_refused_copy_does_not_shift_later_results(postgres_data, kind):
     for number in 1, 2:
         assert postgres_data.rows(f"SELECT {number}", includeResultMetadata=True, **within) == [[number]]
     assert client.commit_transaction(**names, **within)["transactionStatus"] == "Transaction Committed"
+
+
+def test_maria_commits_and_keeps_text_whatever_a_session_starts_with(api, maria_data):
+    data, secrets, name = maria_data, api.client("secretsmanager"), api.name("clerk")
+    # `init_connect` does not apply to the master user.
+    clerk = secrets.create_secret(Name=name, SecretString=json.dumps({"username": "clerk", "password": "pw"}))["ARN"]
+    data.run("CREATE TABLE noted (note VARCHAR(100))")
+    data.run("CREATE USER clerk IDENTIFIED BY 'pw'")
+    data.run("GRANT INSERT ON noted TO clerk")
+    data.run("SET GLOBAL init_connect = 'SET NAMES latin1, autocommit = 0'")
+    try:
+        assert data.run("INSERT INTO noted VALUES (:a)", {"a": "café"}, secretArn=clerk)["numberOfRecordsUpdated"] == 1
+    finally:
+        data.run("SET GLOBAL init_connect = ''")
+        data.run("DROP USER clerk")
+        secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
+    assert data.rows("SELECT note FROM noted") == [["café"]]
