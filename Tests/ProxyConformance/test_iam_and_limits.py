@@ -126,3 +126,19 @@ def test_the_salt_does_not_show_whether_a_user_exists(cluster, user):
             return base64.b64decode(ask(b"p", b"SCRAM-SHA-256\0" + struct.pack("!i", len(first)) + first).split(b",")[1][2:])
     one = salt()
     assert one == salt() and len(one) == 16 and one[:4] != one[4:8]
+
+
+@pytest.mark.parametrize("plugin", [b"mysql_native_password", b"caching_sha2_password", b"client_ed25519"])
+def test_a_mysql_login_does_not_show_whether_a_user_exists(maria, plugin):
+    def request(user):
+        """The start of the response to a login without a password."""
+        with socket.create_connection(("127.0.0.1", maria.port), timeout=30) as client, client.makefile("rb") as answers:
+            def answer():
+                return answers.read(int.from_bytes(answers.read(4)[:3], "little"))
+            answer()
+            # PROTOCOL_41, SECURE_CONNECTION and PLUGIN_AUTH.
+            login = struct.pack("<IIB23x", 0x88200, 1 << 24, 45) + user + b"\0\0" + plugin + b"\0"
+            client.sendall(len(login).to_bytes(3, "little") + b"\1" + login)
+            return answer().split(b"\0")[0]
+    known = request(b"app")
+    assert known.startswith(b"\xfe") and request(b"nobody") == known

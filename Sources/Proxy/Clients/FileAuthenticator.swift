@@ -23,10 +23,13 @@ package struct FileAuthenticator: Sendable {
     private let iam: ProxyConfiguration.IAM
     private let iamUsers: Set<String>
     private let decoyKey = (0..<16).map { _ in UInt8.random(in: 0...255) }
+    /// For an unknown MySQL user. An immediate refusal would show that the name is not configured.
+    private let mysqlDecoy: MySQLAuthenticationMethod
 
     package init(users: [ProxyConfiguration.User], iam: ProxyConfiguration.IAM) {
         self.iam = iam
         iamUsers = Set(users.filter { $0.method == .iam }.map(\.name))
+        mysqlDecoy = users.compactMap { Self.decoy(like: Self.mysqlMethod($0)) }.first ?? .refuse
         var generator = SystemRandomNumberGenerator()
         for user in users {
             let method: AuthenticationMethod
@@ -79,7 +82,17 @@ package struct FileAuthenticator: Sendable {
 
     package func mysqlMethod(user: String, tls: Bool) -> MySQLAuthenticationMethod {
         if iamUsers.contains(user) { return tls ? .check(tokenCheck(user)) : .needsTLS }
-        return entries[user]?.mysql ?? .refuse
+        return entries[user]?.mysql ?? mysqlDecoy
+    }
+
+    /// The same exchange as `method`, for a password that nobody knows.
+    private static func decoy(like method: MySQLAuthenticationMethod) -> MySQLAuthenticationMethod? {
+        switch method {
+        case .password(_, let plugin): return .password(Secret(Nonce.text()), plugin: plugin)
+        case .nativeDigest: return .nativeDigest(Array(Nonce.text().utf8.prefix(20)))
+        case .check: return .check { _ in false }
+        case .trust, .needsTLS, .refuse: return nil
+        }
     }
 
     private static func mysqlMethod(_ user: ProxyConfiguration.User) -> MySQLAuthenticationMethod {
