@@ -14,9 +14,7 @@ extension LayerStore {
     /// - Throws: `notRetained`, `damaged`, `badRecord`
     package func namespace(at lsn: LSN, tail: TailIndex) throws -> Namespace {
         let batches = tail.batches(after: .zero, through: LSN(.max))
-        let dropped = tail.dropped
-        let set = self.current
-        guard set.layeredLSN >= dropped else { throw LayerStoreError.closed }
+        let set = try layerSet(below: tail)
         var (at, namespace) = try namespace(in: set, at: min(lsn, set.layeredLSN))
         for (header, payload) in batches where header.end > set.layeredLSN && header.start < lsn {
             do {
@@ -86,7 +84,7 @@ extension LayerStore {
     ///   nil for all points
     package func timeline(tail: TailIndex, around lsn: LSN? = nil) throws -> [TimelinePoint] {
         let batches = tail.batches(after: .zero, through: LSN(.max))
-        let set = self.current
+        let set = try layerSet(below: tail)
         // A gap would look like a period without writes.
         for live in set.deltas { try live.checkWhole() }
         let chunks = set.deltas.flatMap { live in live.file.chunks(of: .timeline).map { (live, $0) } }

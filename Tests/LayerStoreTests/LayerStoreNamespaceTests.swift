@@ -131,6 +131,25 @@ import VolumeModel
         #expect(try again.timeline(tail: tail).map(\.lsn) == Array(starts[15...]))
     }
 
+    @Test func `nothing is read across a gap between the layers and the tail`() throws {
+        let scratch = Scratch()
+        let store = try openStore(scratch.path)
+        let tail = TailIndex()
+        var log = TestLog()
+        for second in UInt64(1)...3 {
+            log.timestamp(second * 1_000_000)
+            let (header, payload) = log.ship()
+            tail.append(header, payload)
+        }
+        let (first, end) = (log.batches[0], log.position)
+        try store.cut(batches: [first], upTo: first.0.end)
+        // Another node of the process has the second batch in its layers.
+        tail.drop(through: log.batches[1].0.end)
+        #expect(throws: LayerStoreError.closed) { try store.timeline(tail: tail) }
+        #expect(throws: LayerStoreError.closed) { try store.namespace(at: end, tail: tail) }
+        #expect(throws: LayerStoreError.closed) { try store.blocks(file: FileID(1), range: 0..<1, at: end, tail: tail) }
+    }
+
     @Test func `the timeline continues after the clock is set back`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)

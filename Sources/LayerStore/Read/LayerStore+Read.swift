@@ -22,17 +22,23 @@ extension LayerStore {
     ) throws -> [ByteBuffer?] {
         guard !range.isEmpty else { return [] }
         do {
-            // Read the tail first: anything dropped from it is in the layer set copied afterwards.
             let newest = try tail.versions(file: file, blocks: range, at: lsn)
-            let dropped = tail.dropped
-            let set = current
-            // A node that was taken out just now does not keep the shared tail from being dropped.
-            guard set.layeredLSN >= dropped else { throw LayerStoreError.closed }
+            let set = try layerSet(below: tail)
             return try set.blocks(file: file, range: range, at: lsn, tail: newest, reader: reader)
         } catch LayerCoreError.notRetained {
             throw LayerStoreError.notRetained(lsn)
         } catch LayerCoreError.badRecord(let trouble) {
             throw LayerStoreError.badRecord(trouble)
         }
+    }
+
+    /// The layers that complete a tail. Read the tail first: anything dropped from it by then is in them.
+    /// - Throws: `closed` if there is a gap between the two
+    func layerSet(below tail: TailIndex) throws -> LayerSet {
+        let dropped = tail.dropped
+        let set = current
+        // A node that was taken out just now does not keep the shared tail from being dropped.
+        guard set.layeredLSN >= dropped else { throw LayerStoreError.closed }
+        return set
     }
 }
