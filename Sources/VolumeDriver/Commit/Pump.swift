@@ -91,7 +91,8 @@ extension VolumeDriver {
     /// case any entry rings the doorbell, and the sleep is short.
     private func sleep(isIdle: Bool) {
         let (ring, isHeldBack) = core.withLock { core in
-            (core.ring, !Self.hasRoom(core))
+            // A driver that has failed leaves finished entries in the ring.
+            (core.ring, core.phase != .attached || !Self.hasRoom(core))
         }
         guard let ring else {
             usleep(UInt32(Self.lingerMilliseconds) * 1000)
