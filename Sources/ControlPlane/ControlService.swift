@@ -64,7 +64,7 @@ package struct ControlService: Sendable {
         activity = ActivityDelivery(keeper: keeper, plane: plane, store: streams, account: account, logger: logger)
         let rds = RDSService(
             keeper: keeper, offers: offers, account: account, secrets: secrets, logs: logs, authority: authority,
-            topics: topics, keys: plane, regions: regions)
+            topics: topics, keys: plane, plane: plane, regions: regions)
         scaler = ReaderScaler(rds: rds, metrics: metrics, logger: logger)
         let ports = VPCEndpointPorts(network: network?.host, loopback: host)
         let endpoint = APIEndpoint(

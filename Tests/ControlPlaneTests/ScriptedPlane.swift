@@ -321,6 +321,8 @@ actor ScriptedPlane: DataPlane {
     func promotionTier(of instance: String) -> Int? { instances.first { $0.id == instance }?.promotionTier }
     func setPassword(_ password: String, of cluster: String) async throws { passwords[cluster] = password }
 
+    func quorumObstacle() async -> String? { nil }
+
     func failover(cluster: String, to target: String?, reason: String) async throws {
         guard refusesFailovers else { return }
         refusals += 1

@@ -70,7 +70,7 @@ struct ServiceFixture {
             keeper: keeper, offers: offers, account: account, secrets: secrets,
             logs: InstanceLogs(directory: "/none", plane: ScriptedPlane()),
             authority: CertificateFacts(thumbprint: "", validFrom: 0, validTill: 0), topics: try TopicFile(path: nil),
-            keys: keys)
+            keys: keys, plane: ScriptedPlane())
         ec2 = EC2Service(keeper: keeper, account: account)
         callers = Callers(
             keeper: keeper, keys: try AccessKeyFile(AccessKeys.make(endpoint: "http://127.0.0.1")), account: account,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Readers and failover: however the writer fails, no acknowledged commit is lost and service resumes quickly."""
 
+import concurrent.futures
 import contextlib
 import signal
 import threading
@@ -391,3 +392,26 @@ def test_the_reason_for_a_killed_writer_quotes_no_log_line(make_region):
     region.fault("crash-writer")
     status = region.wait("the failover has a reason", lambda s: "signal 9" in str(s))
     assert "signal 9:" not in str(status)
+
+
+@pytest.mark.long
+def test_commands_that_need_a_write_quorum_are_refused_without_one(make_region):
+    region = make_region()
+    region.up("--readers", 1)
+    before, rds = wait_all(region, 2), region.aws()
+    region.fault("partition", "c")
+    region.fault("kill-node", "a1")
+    says = "no write quorum without the storage nodes a1, c1, c2"
+    until("the API knows the cluster", lambda: rds.describe_db_clusters()["DBClusters"])
+    with pytest.raises(rds.exceptions.InvalidDBClusterStateFault, match=says):
+        rds.failover_db_cluster(DBClusterIdentifier="demo")
+
+    def last_line(command):
+        return region.command(*command.split(), check=False, timeout=100).stderr.splitlines()[-1]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        lines = list(pool.map(last_line, ["failover", "clone twin", "volume detach-cache", "backtrack --to 1s"]))
+    for line in lines + [last_line("upgrade --to 99")]:
+        assert line.startswith("borealis: error: ") and says in line, line
+    region.heal()
+    after = wait_all(region, 2)
+    assert after["writer"]["pid"] == before["writer"]["pid"] and "failover" not in after

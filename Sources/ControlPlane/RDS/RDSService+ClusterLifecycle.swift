@@ -94,6 +94,9 @@ extension RDSService {
         let wanted = input.string("TargetDBInstanceIdentifier")
         // Without a usable key, the old writer could not restart as a reader.
         try await checkKey(of: cluster(name, in: state))
+        if let obstacle = await plane.quorumObstacle() {
+            throw invalidCluster("Cluster \(name) cannot be failed over, \(obstacle).")
+        }
         return try await update { state in
             var record = try cluster(name, in: state)
             try checkAvailable(record)

@@ -14,6 +14,7 @@ package struct RDSService: HandlerService {
     let authority: CertificateFacts
     let topics: TopicFile
     let keys: any KeyPlane
+    let plane: any DataPlane
     let scratch = ScratchCatalogs()
     /// Nil: there is no other region.
     let regions: RegionLink?
@@ -26,7 +27,8 @@ package struct RDSService: HandlerService {
 
     package init(
         keeper: StateKeeper, offers: [EngineOffer], account: Account, secrets: SecretBox, logs: InstanceLogs,
-        authority: CertificateFacts, topics: TopicFile, keys: any KeyPlane, regions: RegionLink? = nil
+        authority: CertificateFacts, topics: TopicFile, keys: any KeyPlane, plane: any DataPlane,
+        regions: RegionLink? = nil
     ) {
         self.keeper = keeper
         self.offers = offers
@@ -36,6 +38,7 @@ package struct RDSService: HandlerService {
         self.authority = authority
         self.topics = topics
         self.keys = keys
+        self.plane = plane
         self.regions = regions
     }
 

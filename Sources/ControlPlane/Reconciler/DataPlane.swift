@@ -100,6 +100,8 @@ package protocol DataPlane: KeyPlane {
     ///
     /// The data plane fails over automatically when the writer is lost, even if the control plane is down.
     func failover(cluster: String, to target: String?, reason: String) async throws
+    /// Why a new writer could not attach its volume, if the storage nodes are known to lack a write quorum.
+    func quorumObstacle() async -> String?
     /// Creates or updates a custom endpoint and returns its address.
     func ensureEndpoint(_ spec: EndpointSpec) async throws -> String
     func removeEndpoint(_ id: String) async throws

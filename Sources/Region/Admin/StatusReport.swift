@@ -4,6 +4,7 @@ internal import Engines
 package import NetworkModel
 package import StorageNode
 package import VolumeDriver
+internal import VolumeModel
 
 /// What `borealis status --json` prints. Scripts rely on the names here; fields are added, never changed.
 ///
@@ -263,6 +264,16 @@ package struct StatusReport: Codable, Sendable {
             let machines = (cluster.machineURLs ?? []).map { "through any machine: \(ClientLine.text(for: $0))" }
             return (cluster.label, [ClientLine.text(for: url)] + others + machines)
         }
+    }
+
+    /// Why no volume can be written or attached, if too few storage nodes work. Only for a report that is not brief.
+    package var quorumObstacle: RegionError? {
+        // A node that is up has a reason only if it is cut off.
+        let lacking = nodes.filter { $0.state != .up || $0.detail?.reason != nil }.map(\.id)
+        guard nodes.count - lacking.count < Membership.writeQuorum else { return nil }
+        return RegionError(
+            "there is no write quorum without the storage nodes \(lacking.joined(separator: ", "))",
+            remedy: "try again when `borealis status` shows four nodes working")
     }
 
     /// Whether every cluster that is neither stopped nor locked is usable.

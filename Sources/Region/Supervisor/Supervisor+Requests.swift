@@ -25,6 +25,7 @@ extension Supervisor {
             guard var command = request.volume else { throw Self.unclear }
             let cluster = try clusterID(typed: command.cluster)
             command.cluster = cluster
+            if command.action == .detachCache { try checkWriteQuorum(emit: emit) }
             reply.note = try client(forWriterOf: cluster)
                 .send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
                     guard emit($0) else { throw RegionError.disconnected }
@@ -77,6 +78,7 @@ extension Supervisor {
         var reply = AdminReply(ok: true)
         switch command.action {
         case .failover:
+            try checkWriteQuorum(emit: emit)
             try awaken(clusterID(command.cluster))
             reply.instance = try failOver(command)
         case .backtrack: reply.backtrack = try goBack(command, emit: emit)

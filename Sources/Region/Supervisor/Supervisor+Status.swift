@@ -13,6 +13,8 @@ internal import VolumeModel
 extension Supervisor {
     /// A process that has been silent for this long is not queried.
     private static let frozenAfter: Duration = .seconds(2)
+    /// How long a command waits for storage nodes that may only be restarting.
+    private static let quorumPatience: Duration = .seconds(10)
 
     /// Combines each process's own status with the supervisor's view of those that do not answer.
     /// - Parameter isBrief: without storage nodes and processes
@@ -28,6 +30,20 @@ extension Supervisor {
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
         return report
+    }
+
+    /// For commands that restart an engine or copy a volume, and would wait for a write quorum halfway through.
+    ///
+    /// This counts nodes rather than asking the writer, which may be idle, or the only one that is cut off.
+    func checkWriteQuorum(emit: (AdminReply) -> Bool) throws {
+        guard let first = try status().quorumObstacle else { return }
+        _ = emit(.progress("waiting, because \(first.problem)"))
+        var obstacle: RegionError? = first
+        try waitUntil(timeout: Self.quorumPatience, every: .milliseconds(250)) {
+            obstacle = try status().quorumObstacle
+            return obstacle == nil
+        }
+        if let obstacle { throw obstacle }
     }
 
     /// The region's network range, and what other machines cannot reach in it.

@@ -14,7 +14,11 @@ struct ClusterTarget: ParsableArguments {
     func send(_ command: ClusterCommand, timeoutSeconds: Int = 60) throws -> AdminReply {
         var request = AdminRequest(.cluster)
         request.cluster = command
-        return try region.client.send(request, timeoutSeconds: timeoutSeconds) { part in
+        return try send(request, timeoutSeconds: timeoutSeconds)
+    }
+
+    func send(_ request: AdminRequest, timeoutSeconds: Int = 60) throws -> AdminReply {
+        try region.client.send(request, timeoutSeconds: timeoutSeconds) { part in
             if let progress = part.progress, !json { Terminal.note(progress) }
         }
     }

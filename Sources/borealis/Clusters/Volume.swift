@@ -87,7 +87,7 @@ extension Volume {
         func run() throws {
             let cluster = try target.find()
             let command = VolumeCommand(.detachCache, cluster: target.cluster)
-            let note = try target.region.client.send(AdminRequest(.volume, volume: command)).note ?? "done"
+            let note = try target.send(AdminRequest(.volume, volume: command)).note ?? "done"
             // Until the epoch changes, "available" refers to the old engine. A backtrack restarts the epochs.
             let epoch = cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in

@@ -69,6 +69,8 @@ struct LocalDataPlane: DataPlane {
 
     func metrics() async throws -> String { try await status().metrics }
 
+    func quorumObstacle() async -> String? { (try? await status())?.quorumObstacle?.problem }
+
     func answer(_ command: KeyCommand) async throws -> KeyAnswer {
         var request = AdminRequest(.keys)
         request.keys = command
