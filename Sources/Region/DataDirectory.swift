@@ -122,7 +122,7 @@ package struct DataDirectory: Sendable {
 
     /// Whether the metadata file exists. An empty file does not count, because `sqlite3` creates one when pointed at a
     /// missing file. A file that cannot be examined does count, or a possibly older copy would replace it.
-    var hasMetadata: Bool {
+    package var hasMetadata: Bool {
         guard let size = try? FileManager.default.attributesOfItem(atPath: metadata)[.size] as? UInt64 else {
             return access(metadata, F_OK) == 0 || errno != ENOENT
         }

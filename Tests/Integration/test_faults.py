@@ -2,6 +2,7 @@
 """Real faults on real processes, under load, in both layouts: work either continues or is reported as waiting, and
 nothing is lost."""
 
+import concurrent.futures
 import contextlib
 import fcntl
 import json
@@ -372,6 +373,23 @@ def test_a_second_request_to_stop_does_not_abort_the_shutdown(make_region):
     kill(engine, signal.SIGCONT)
     until("the supervisor has exited", lambda: region.supervisor() is None)
     assert "database system is shut down" in (region.directory / "instances/demo-1/engine/postgres.log").read_text()
+
+
+@pytest.mark.long
+def test_down_fails_if_the_supervisor_is_killed_meanwhile(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    engine = region.writer_pid()
+    kill(engine, signal.SIGSTOP)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        down = pool.submit(region.command, "down", check=False)
+        try:
+            region.wait("the writer is stopping", lambda status: region.cluster(status)["status"] == "stopping", 20)
+            kill(region.supervisor())
+        finally:
+            kill(engine, signal.SIGCONT)
+    result = down.result()
+    assert result.returncode != 0 and "before it had shut the region down" in result.stderr, result
 
 
 @pytest.fixture

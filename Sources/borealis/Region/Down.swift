@@ -38,6 +38,12 @@ struct Down: ParsableCommand {
             }
             Thread.sleep(forTimeInterval: 0.05)
         }
+        // A supervisor removes its socket last. If it is killed, only the processes on its own machine die with it.
+        if !machine, directory.hasMetadata, FileManager.default.fileExists(atPath: directory.regionSocket) {
+            throw RegionError(
+                "process \(pid) ended before it had shut the region down",
+                remedy: "if the region has other machines, they may still run: run `borealis down` on each")
+        }
         print("stopped")
     }
 
