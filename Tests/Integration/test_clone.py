@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, Bank, create, invariants
-from harness.cluster import remove, verify, wait_all
+from harness.cluster import instances, remove, verify, wait_all
 from harness.region import Failed, amcheck, kill, moment, until
 
 
@@ -250,6 +250,17 @@ def test_the_writer_of_a_paused_cluster_can_be_removed(make_region):
     until("the cluster is paused", lambda: is_paused(region) and region.writer_pid() is None)
     region.command("instance", "remove", "demo-1")
     assert region.cluster()["instances"] == ["demo-2"]
+
+
+@pytest.mark.long
+def test_a_command_waits_for_a_resume_that_is_under_way(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--readers", 1)
+    assert region.perform("setPause", cluster="demo", pauseSeconds=5)
+    until("the cluster is paused", lambda: is_paused(region) and not any(i["pid"] for i in instances(region.cluster())))
+    assert region.perform("setPause", cluster="demo", pauseSeconds=0)
+    until("the resume has begun", lambda: not is_paused(region), pause=0.005)
+    assert region.perform("failover", cluster="demo")
 
 
 @pytest.mark.long

@@ -144,6 +144,7 @@ extension Supervisor {
         guard try setup.metadata.clusters().contains(where: { $0.id == id && $0.isPaused }) else { return false }
         // The pause may still be sending stop commands to the instances.
         waitUntil { isEnding || !memory.withLock { $0.pausing.contains(id) } }
+        memory.withLock { $0.resumed[id] = .now }
         guard try setup.metadata.setPaused(false, cluster: id) else { return false }
         logger.notice("resuming a paused cluster", metadata: ["cluster": "\(id)"])
         try startInstances(of: id)
@@ -166,8 +167,12 @@ extension Supervisor {
     /// Resumes a cluster for a caller that needs its engines. Waits until they serve, with the same timeout as clients.
     /// The caller must not hold `commandLock`, under which the instances start.
     func awaken(_ id: String) throws {
-        guard try resume(id) else { return }
-        try waitUntil(timeout: .seconds(EndpointService.holdSeconds), every: .milliseconds(20)) {
+        try resume(id)
+        // Another command or a client may have begun the resume.
+        guard let began = memory.withLock({ $0.resumed[id] }) else { return }
+        defer { memory.withLock { if $0.resumed[id] == began { $0.resumed[id] = nil } } }
+        let left = Duration.seconds(EndpointService.holdSeconds) - began.duration(to: .now)
+        try waitUntil(timeout: left, every: .milliseconds(20)) {
             guard !isEnding, let cluster = try setup.metadata.cluster(id) else {
                 return true
             }

@@ -47,6 +47,8 @@ extension Supervisor {
         /// Clusters that are being paused, and those whose endpoints have stopped admitting clients for the pause.
         var pausing: Set<String> = []
         var held: Set<String> = []
+        /// When a paused cluster was resumed. Cleared once a command has waited for its instances.
+        var resumed: [String: ContinuousClock.Instant] = [:]
         /// Instances that wait for the endpoint process to free their address, or for the metadata to be copied.
         var resuming: Set<String> = []
         /// The running backtrack or upgrade, by cluster.
