@@ -17,6 +17,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
+from harness.refusal import refuse
 from harness.region import free_port, is_alive, kill, until
 
 NODES = ["a1", "a2", "b1", "b2", "c1", "c2"]
@@ -282,6 +283,20 @@ def test_crash_during_an_outage(region, bank):
     region.heal()
     region.wait_available()
     bank.wait_for_commits(20)
+
+
+@pytest.mark.long
+def test_a_fault_without_a_target_is_refused(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    for node in "a1", "b1", "c1":
+        region.fault("kill-node", node)
+    refuse(region, "corrupt", "a1", command="fault", says="a1 is stopped")
+    region.fault("crash-writer")
+    region.wait("the writer waits to attach", lambda status: region.cluster(status)["status"] == "attaching")
+    refuse(region, "freeze-writer", command="fault", says="no engine running")
+    assert "freeze-writer" not in str(region.status()["faults"])
+    region.heal()
 
 
 @pytest.mark.long("zones")

@@ -224,7 +224,9 @@ extension VolumeInspector {
                     + "\(result.disagreements) differences between copies, \(result.unreadable) failed reads",
                 remedy: result.disagreements > 0
                     ? "replace the node that differs from the others, with `borealis volume replace`"
-                    : "damaged copies are being repaired from peers: run verify again")
+                    : result.damagedLayers + result.damagedLogParts > 0
+                        ? "damaged copies are being repaired from peers: run verify again"
+                        : "a node may have gone down: see `borealis status`, and run verify again")
         }
         guard result.unread.isEmpty else {
             throw RegionError(

@@ -172,6 +172,10 @@ extension Supervisor {
         let what = own?.pid.map { "the process of \(id), \($0), and " } ?? ""
         own?.signal(SIGSTOP)
         let count = try signalEngine(of: id, SIGSTOP)
+        guard count > 0 || own != nil else {
+            frozen.withLock { _ = $0.remove(id) }
+            throw RegionError("\(id) has no engine running", remedy: "wait until `borealis status` says available")
+        }
         return "SIGSTOP sent to \(what)the \(count) processes of its engine until `borealis fault heal`"
     }
 

@@ -58,6 +58,9 @@ extension StorageHost {
 
     /// Cuts the node's log into layers, then flips a bit at `blocks` random places in them.
     private func corrupt(_ node: NodeID, blocks: Int) throws {
+        guard !state.withLock({ $0.down.contains(node) }) else {
+            throw CallFailure("\(node) is stopped (start it with `borealis fault start-node \(node)`)")
+        }
         let ids = state.withLock { state in state.segments.keys.filter { $0.node == node }.sorted() }
         guard !ids.isEmpty else { throw CallFailure("\(node) has nothing to corrupt") }
         for id in ids { cutLayers(id.groupKey) }
