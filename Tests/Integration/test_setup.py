@@ -314,3 +314,13 @@ def test_ordinary_user(make_region, public_program):
         for how in [["--detach"], []]:
             refuse(region, *how, says="belongs to nobody")
         assert all(file.lstat().st_uid == owner for file in region.directory.rglob("*"))
+
+
+@pytest.mark.long
+def test_commands_say_how_to_start_a_cluster_that_was_left_down(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.down()
+    region.up("--no-demo")
+    for command, *arguments in ["failover"], ["fault", "crash-writer"]:
+        refuse(region, *arguments, "--cluster", "demo", command=command, says=["--engine", "without that option"])

@@ -8,14 +8,20 @@ package enum ClusterChoice {
     ///
     /// - Parameters:
     ///   - known: the clusters that run here
+    ///   - leftDown: the names of those that `borealis up` was told not to run
     ///   - id: returns a cluster's name
     ///   - apiName: returns its name in the API, if that differs. Omit it unless an operator chose `named`.
     package static func find<Cluster>(
-        _ named: String?, among known: [Cluster], _ id: (Cluster) -> String,
+        _ named: String?, among known: [Cluster], leftDown: [String] = [], _ id: (Cluster) -> String,
         apiName: (Cluster) -> String? = { _ in nil }
     ) throws -> Cluster {
         let wanted = named ?? (known.count == 1 ? id(known[0]) : RegionDefaults.cluster)
         if let found = try match(wanted, among: known, id, apiName: apiName) { return found }
+        if let named, leftDown.contains(named) {
+            throw RegionError(
+                "\(named) is not running because of --no-demo or --engine",
+                remedy: "run `borealis down`, then `borealis up` without that option")
+        }
         guard !known.isEmpty else {
             throw RegionError(
                 "no cluster\(named.map { " \($0)" } ?? "") runs here", remedy: "start one with `borealis up`")

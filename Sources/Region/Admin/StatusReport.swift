@@ -253,6 +253,8 @@ package struct StatusReport: Codable, Sendable {
     package var staleCopies: [String: String]?
     /// When the region's certificate authority expires, in ISO 8601; omitted until its last year.
     package var authorityExpiry: String?
+    /// The clusters that do not run because of `--no-demo` or `--engine`; omitted if there are none.
+    package var leftDown: [String]?
 
     /// Connection commands for local and remote clients: each cluster's endpoints, the writer's first.
     package var clientLines: [(cluster: String, lines: [String])] {

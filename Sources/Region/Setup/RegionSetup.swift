@@ -146,6 +146,9 @@ struct RegionSetup {
     /// Whether a cluster should run: the control plane's do, and those of `borealis up` whose engines were asked for.
     func isWanted(_ cluster: ClusterRecord) -> Bool { cluster.isManaged || wanted.contains(cluster.engine) }
 
+    /// The names of the clusters that are not wanted.
+    func clustersLeftDown() throws -> [String] { try metadata.clusters().filter { !isWanted($0) }.map(\.id) }
+
     /// The clusters that are wanted and whose engine is installed.
     func runnableClusters() throws -> [ClusterRecord] {
         try metadata.clusters().filter {

@@ -138,6 +138,8 @@ extension Supervisor {
 
     /// The cluster that an operator means, who may go by its name in the API.
     func clusterID(typed name: String?) throws -> String {
-        try ClusterChoice.find(name, among: setup.runnableClusters(), \.id, apiName: \.apiName).id
+        try ClusterChoice.find(
+            name, among: setup.runnableClusters(), leftDown: setup.clustersLeftDown(), \.id, apiName: \.apiName
+        ).id
     }
 }

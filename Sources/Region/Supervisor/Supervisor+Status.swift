@@ -29,6 +29,8 @@ extension Supervisor {
             staleCopies: setup.copies.troubles.withLock { $0.isEmpty ? nil : $0 })
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
+        let leftDown = try setup.clustersLeftDown()
+        if !leftDown.isEmpty { report.leftDown = leftDown }
         return report
     }
 

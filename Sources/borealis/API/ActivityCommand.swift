@@ -22,7 +22,7 @@ struct ActivityCommand: ParsableCommand {
     @Flag(help: "Print the events as Kinesis consumers receive them, one JSON object per line.") var json = false
 
     func run() throws {
-        let found = try ClusterChoice.find(cluster, among: region.clusters(), \.id, apiName: \.apiName)
+        let found = try region.cluster(cluster)
         guard let resource = found.activityStream else {
             throw RegionError(
                 "\(found.id) has no activity stream", remedy: "start one with `aws rds start-activity-stream`")

@@ -24,11 +24,7 @@ struct ClusterTarget: ParsableArguments {
     }
 
     /// Returns the current status of the selected cluster.
-    func find() throws -> StatusReport.Cluster { try find(among: region.clusters()) }
-
-    func find(among clusters: [StatusReport.Cluster]) throws -> StatusReport.Cluster {
-        try ClusterChoice.find(cluster, among: clusters, \.id, apiName: \.apiName)
-    }
+    func find() throws -> StatusReport.Cluster { try region.cluster(cluster) }
 
     /// Prints progress until a result is available. Any progress resets the timeout, since there may be much to copy.
     ///

@@ -53,7 +53,7 @@ extension Instance {
 
         func run() throws {
             let clusters = try target.region.clusters()
-            let cluster = try target.find(among: clusters)
+            let cluster = try target.find()
             let name = id ?? Self.freeName(cluster)
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")

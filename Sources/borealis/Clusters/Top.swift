@@ -62,14 +62,14 @@ struct Top: ParsableCommand {
     }
 
     private func chosen() throws -> String {
-        let clusters = try region.clusters()
         guard let instance else {
-            let found = try ClusterChoice.find(cluster, among: clusters, \.id, apiName: \.apiName)
+            let found = try region.cluster(cluster)
             guard let writer = found.writer, writer.pid != nil else {
                 throw RegionError("\(found.id) has no running writer", remedy: "see `borealis status`")
             }
             return writer.id
         }
+        let clusters = try region.clusters()
         let id = try ClusterChoice.instance(instance, in: clusters)
         guard clusters.flatMap(\.members).contains(where: { $0.id == id && $0.pid != nil }) else {
             throw RegionError("no instance \(instance) is running", remedy: "see `borealis status`")

@@ -40,10 +40,19 @@ struct RegionOptions: ParsableArguments {
     func status() throws -> StatusReport { try client.send(AdminRequest(.status)).required(\.region, "status") }
 
     /// Fetches the status of the region's clusters.
-    /// - Throws: on a host, whose status lists none
-    func clusters() throws -> [StatusReport.Cluster] {
+    func clusters() throws -> [StatusReport.Cluster] { try supervisorStatus().clusters }
+
+    /// Fetches the status of the cluster that an operator means.
+    func cluster(_ name: String?) throws -> StatusReport.Cluster {
+        let report = try supervisorStatus()
+        return try ClusterChoice.find(
+            name, among: report.clusters, leftDown: report.leftDown ?? [], \.id, apiName: \.apiName)
+    }
+
+    /// - Throws: on a host, whose status lists no clusters
+    private func supervisorStatus() throws -> StatusReport {
         let report = try status()
         if let host = report.host { throw RegionError.isHost(of: host.zone) }
-        return report.clusters
+        return report
     }
 }
