@@ -7,6 +7,7 @@ import contextlib
 import fcntl
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -356,20 +357,29 @@ def test_sessions_that_wait_to_commit_end_with_the_region(make_region, layout):
     region.up("--no-api")
 
 
+def waits_for_pipe(task):
+    with contextlib.suppress(OSError):
+        return "pipe_write" in (task / "wchan").read_text()
+
+
 @pytest.mark.long
-def test_a_region_stops_while_nobody_reads_its_output(make_region):
+@pytest.mark.parametrize("stream", ["stdout", "stderr"])
+def test_a_region_stops_while_nobody_reads_its_output(make_region, stream):
     region = make_region()
     region.up("--no-api")
     region.down()
     reader, writer = os.pipe()
     os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
     line = [region.program, "up", "--no-api", "--data", region.directory]
-    with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=writer) as up:
+    with subprocess.Popen(line, **{"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, stream: writer}) as up:
         try:
             region.wait_available()
             engine = region.writer_pid()
+            tasks = pathlib.Path(f"/proc/{up.pid}/task")
+            until("it waits for the pipe", lambda: any(waits_for_pipe(task) for task in tasks.iterdir()), 30)
             up.terminate()
             until("the engine has exited", lambda: not is_alive(engine), 30)
+            assert up.wait(60) == 0
         finally:
             os.close(reader)
             os.close(writer)

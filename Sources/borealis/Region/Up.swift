@@ -100,7 +100,8 @@ struct Up: ParsableCommand {
         }
         supervisor.stop()
         if superseded == nil, let error = supervisor.failure { throw error }
-        guard let error = superseded else { return }
+        // A normal exit would flush the streams, and so hold the lock for as long as nobody reads them.
+        guard let error = superseded else { _exit(0) }
         logger.warning("\(error)")
         try supervisor.retire()
         start.keepShim()
