@@ -76,11 +76,8 @@ struct MySQLModelServer {
         sequence = MySQLPacket.write(payload, sequence: sequence, to: &out)
     }
 
-    private mutating func ok(
-        _ random: inout SimulationRandom, _ out: inout ByteBuffer, more: Bool = false, track: ByteBuffer? = nil
-    ) {
+    private mutating func ok(_ random: inout SimulationRandom, _ out: inout ByteBuffer, track: ByteBuffer? = nil) {
         var ok = MySQLOK(status: status)
-        if more { ok.status.insert(.moreResults) }
         ok.lastInsertID = random.chance(1, in: 4) ? UInt64(random.pick(1...1000)) : 0
         ok.warnings = random.chance(1, in: 8) ? 1 : 0
         if track != nil { ok.status.insert(.sessionStateChanged) }

@@ -17,9 +17,9 @@ enum SQLGenerator {
         "set_config", "last_insert_id", "row_count", "x", "t", "1", "0", "on", "off", "null", "DELIMITER", "XA", "END",
     ]
 
-    static func soup(_ random: inout SimulationRandom, longest: Int = 40) -> String {
+    static func soup(_ random: inout SimulationRandom) -> String {
         var text = ""
-        for _ in 0..<random.pick(0...longest) {
+        for _ in 0..<random.pick(0...40) {
             text += random.pick(pieces)
             if random.chance(1, in: 2) { text += " " }
         }

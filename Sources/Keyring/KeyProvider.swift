@@ -51,10 +51,8 @@ extension KeyProvider {
         return (plain, try wrap(plain, context: context, under: masterKey))
     }
 
-    /// The same secret sealed under another master key, or under the newest version of its own.
-    package func rewrap(
-        _ key: WrappedKey, context: String, under masterKey: String? = nil
-    ) throws -> WrappedKey {
-        try wrap(unwrap(key, context: context), context: context, under: masterKey ?? key.masterKey)
+    /// The same secret sealed under the newest version of its master key.
+    package func rewrap(_ key: WrappedKey, context: String) throws -> WrappedKey {
+        try wrap(unwrap(key, context: context), context: context, under: key.masterKey)
     }
 }

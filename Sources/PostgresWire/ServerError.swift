@@ -22,8 +22,8 @@ public struct ServerError: Error, Equatable, Sendable {
         self.hint = hint
     }
 
-    public static func fatal(_ code: String, _ message: String, hint: String? = nil) -> ServerError {
-        ServerError(severity: "FATAL", code: code, message: message, hint: hint)
+    public static func fatal(_ code: String, _ message: String) -> ServerError {
+        ServerError(severity: "FATAL", code: code, message: message)
     }
 
     /// Reads the body of an ErrorResponse in `start ..< limit`; unknown fields are skipped.

@@ -6,7 +6,7 @@ internal import VolumeModel
 /// What a recovering driver knows of one group.
 struct RecoveringGroup: Sendable {
     let group: GroupID
-    var asked: [NodeID]
+    var asked: [NodeID] = []
     /// Reports of the nodes that have promised, in order of arrival.
     var reports: [(node: NodeID, report: SegmentReport)] = []
     /// Nodes that have promised the epoch to another claimant, and the round in which each first refused.
@@ -25,11 +25,6 @@ struct RecoveringGroup: Sendable {
         var askedFrom: NodeID?
         var hasPayload = false
         var pushedTo: [NodeID] = []
-    }
-
-    init(group: GroupID, asked: [NodeID]) {
-        self.group = group
-        self.asked = asked
     }
 
     var hasVacancy: Bool { tenure?.membership.sets.contains { $0.count < Membership.copies } ?? false }

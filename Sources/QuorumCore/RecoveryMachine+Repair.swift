@@ -58,7 +58,7 @@ extension RecoveryMachine {
         knownVDL = max(knownVDL, groups.highestVDL)
         abandonRepair(into: &actions)
         let asked = groups[0].asked
-        groups = [RecoveringGroup(group: .namespace, asked: [])]
+        groups = [RecoveringGroup(group: .namespace)]
         settled = 0
         ask(0, asked, into: &actions)
     }

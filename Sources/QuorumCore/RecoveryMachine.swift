@@ -103,7 +103,7 @@ public struct RecoveryMachine: Sendable {
         self.lal = lal
         self.hints = hints
         self.rules = rules
-        groups = [RecoveringGroup(group: .namespace, asked: [])]
+        groups = [RecoveringGroup(group: .namespace)]
     }
 
     public mutating func start() -> [RecoveryAction] {
@@ -247,7 +247,7 @@ public struct RecoveryMachine: Sendable {
         for placement in map where placement.group != .namespace {
             let place = groups.position(of: placement.group)
             if place == groups.count || groups[place].group != placement.group {
-                groups.insert(RecoveringGroup(group: placement.group, asked: []), at: place)
+                groups.insert(RecoveringGroup(group: placement.group), at: place)
             }
             let hint = hints.first { $0.group == placement.group }?.nodes ?? []
             ask(place, placement.nodes + hint.filter { !placement.nodes.contains($0) }, into: &actions)

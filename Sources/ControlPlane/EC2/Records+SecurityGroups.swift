@@ -67,8 +67,8 @@ extension SecurityGroupRecord.Traffic {
 }
 
 extension SecurityGroupRecord.Rule {
-    static func make(_ traffic: SecurityGroupRecord.Traffic, description: String? = nil, tags: [Tag] = []) -> Self {
-        Self(id: EC2Resource.rule.newID(), traffic: traffic, description: description, tags: tags)
+    static func make(_ traffic: SecurityGroupRecord.Traffic, description: String? = nil) -> Self {
+        Self(id: EC2Resource.rule.newID(), traffic: traffic, description: description, tags: [])
     }
 }
 

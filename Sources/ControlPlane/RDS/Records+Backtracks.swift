@@ -26,15 +26,15 @@ extension ClusterRecord {
     private static let backtrackMargin: TimeInterval = 60
 
     /// The earliest backtrack time; nil if backtrack is disabled or the time is unknown.
-    func earliestBacktrack(now: Date = .now) -> Date? {
+    func earliestBacktrack() -> Date? {
         guard let window = backtrackWindow, let from = backtrackFrom else { return nil }
-        return max(from, now.addingTimeInterval(-Double(window)))
+        return max(from, Date.now.addingTimeInterval(-Double(window)))
     }
 
     /// Whether the actual window is shorter than the target, allowing for the cluster's age.
-    func isBacktrackShort(now: Date = .now) -> Bool {
+    func isBacktrackShort() -> Bool {
         guard let window = backtrackWindow, let from = backtrackFrom else { return false }
-        let wanted = max(created.date, now.addingTimeInterval(-Double(window)))
+        let wanted = max(created.date, Date.now.addingTimeInterval(-Double(window)))
         return from.timeIntervalSince(wanted) > Self.backtrackMargin
     }
 }

@@ -298,7 +298,7 @@ public final class PostgresBackendSession {
             }
             return forwarded
         case BackendMessage.ready: return try readyForQuery(header, input, index)
-        case BackendMessage.error: return try errorResponse(header, input, index, limit, &out, &run)
+        case BackendMessage.error: return try errorResponse(input, index, limit, &out, &run)
         case BackendMessage.parameterStatus: return try parameterStatus(header, input, index, limit)
         case BackendMessage.notice: return client != nil && forwarded
         // Notifications are asynchronous and can arrive with any response, even one to an internal query.
@@ -378,8 +378,7 @@ public final class PostgresBackendSession {
     }
 
     private func errorResponse(
-        _ header: MessageHeader, _ input: ByteBuffer, _ index: Int, _ limit: Int, _ out: inout RelayOutput,
-        _ run: inout Int
+        _ input: ByteBuffer, _ index: Int, _ limit: Int, _ out: inout RelayOutput, _ run: inout Int
     ) throws(PostgresWireError) -> Bool {
         let error = try ServerError(body: input, from: index + 5, limit: limit)
         if error.severity == "FATAL" || error.severity == "PANIC" {

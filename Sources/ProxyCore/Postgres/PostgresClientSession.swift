@@ -326,7 +326,7 @@ public final class PostgresClientSession {
             if detour != nil { return readEnded(&out) }
             let held = backend.takeFinishedCheck() || holdsBehindForget
             holdsBehindForget = false
-            if case .idle = backend.status { return transactionEnded(backend, &out) }
+            if case .idle = backend.status { return transactionEnded(backend) }
             return held ? .pump : .none
         case (.active, .moved): return backend.takeFinishedCheck() ? .pump : .none
         case (.unlinked, _), (.active, .internalDone): return .none
@@ -348,7 +348,7 @@ public final class PostgresClientSession {
             // A reader's parameters show that it is a standby, which the client need not know.
             if detour == nil { reconcileReported(backend, &out) }
             // Nothing is pending if this only restored startup parameters after a RESET.
-            return pending == nil ? afterTransaction(backend, &out) : linked(backend)
+            return pending == nil ? afterTransaction(backend) : linked(backend)
         case (.following, .internalDone):
             if let replayed = PostgresClientSession.position(backend) { backend.replayed = replayed }
             if backend.internalError != nil || (!isCaughtUp(backend) && (detour?.asked ?? 0) >= Detour.askMost) {
@@ -360,7 +360,7 @@ public final class PostgresClientSession {
                 position = max(position, written)
                 isMarked = true
             }
-            return afterTransaction(backend, &out)
+            return afterTransaction(backend)
         case (.welcoming, .internalDone):
             welcomeError = backend.internalError
             if welcomeError == nil {
@@ -375,7 +375,7 @@ public final class PostgresClientSession {
             return .release
         case (.auditing, .internalDone):
             finishAudit(backend)
-            return mark(backend, &out)
+            return mark(backend)
         case (.synchronising, _), (.welcoming, _), (.auditing, _), (.following, _), (.marking, _): return .none
         }
     }
@@ -389,7 +389,7 @@ public final class PostgresClientSession {
 
     /// Called outside a transaction block with no response outstanding. Settings are final; the backend may be
     /// released.
-    private func transactionEnded(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
+    private func transactionEnded(_ backend: PostgresBackendSession) -> Step {
         // A later batch has begun, and the server would not read an internal query until it ends.
         if backend.isMidBatch || bodyRemaining > 0 {
             isFreeBehindBody = !backend.isMidBatch
@@ -406,21 +406,21 @@ public final class PostgresClientSession {
             return .sendInternal(backend.beginStatement(auditScript()))
         }
         if !needsAudit { isChangingParsing = false }
-        return mark(backend, &out)
+        return mark(backend)
     }
 
     /// If reads are split, records the writer's log position at the end of this session's transaction.
-    private func mark(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
+    private func mark(_ backend: PostgresBackendSession) -> Step {
         detourRefused = false
         guard splitsReads, !isPinned, bodyRemaining == 0, !backend.skipsUntilSync else {
-            return afterTransaction(backend, &out)
+            return afterTransaction(backend)
         }
         phase = .marking
         return .sendInternal(backend.beginStatement(PostgresClientSession.writerPositionQuestion))
     }
 
     /// The backend goes back, or stays with a pinned client.
-    private func afterTransaction(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
+    private func afterTransaction(_ backend: PostgresBackendSession) -> Step {
         // After a RESET the server has its own defaults, the client expects those of its startup packet.
         if backend.settings != settings { return synchronise(backend) }
         phase = .active
