@@ -142,16 +142,6 @@ class BorealisServer(Server):
                 except OSError:  # removed meanwhile
                     pass
 
-    def stored_bytes(self):
-        """Disk usage of the storage files, across all copies."""
-        total = 0
-        for path in (self.directory / "storage").rglob("*"):
-            try:
-                total += path.stat().st_blocks * 512 if path.is_file() else 0
-            except OSError:
-                pass
-        return total
-
 
 def locate(program, shim):
     """The program and shim to measure: the given ones, $BOREALIS and $BOREALIS_SHIM, or this checkout's release build."""

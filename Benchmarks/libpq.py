@@ -9,7 +9,7 @@ import ctypes.util
 
 from systems import QueryError
 
-_BAD, _TUPLES, _COMMAND = 1, 2, 1
+_TUPLES, _COMMAND = 2, 1
 _NoticeProcessor = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_char_p)
 _silent = _NoticeProcessor(lambda _, message: None)  # libpq would print notices to stderr
 _lib = None

@@ -50,10 +50,6 @@ def bank(region, seed):
         region.wait_caught_up()
 
 
-def state_of(region, node):
-    return next(n["state"] for n in region.status()["nodes"] if n["id"] == node)
-
-
 def commits_stand_still(bank, seconds=3):
     """No commit is acknowledged. Those that were under way may finish first."""
     time.sleep(1)

@@ -46,23 +46,9 @@ def covers(kind, number, write):
     return write[0] <= number if kind == "F" else write[0] == number
 
 
-def at_risk(log):
-    """(inode, offset, length) of every write that no completed flush covers."""
-    pending = {}
-    for line in log.read_text().splitlines():
-        kind, *numbers = line.split()
-        numbers = list(map(int, numbers))
-        if kind == "W":
-            number, inode, offset, length = numbers
-            pending.setdefault(inode, []).append((number, offset, length))
-        else:
-            number, inode = numbers
-            pending[inode] = [w for w in pending.get(inode, []) if not covers(kind, number, w)]
-    return [(inode, offset, length) for inode, writes in pending.items() for _, offset, length in writes]
-
-
-def flushed_ranges(log):
-    """By inode, the sectors that a completed flush covers and a later write shares. These are left intact."""
+def replay(log):
+    """Returns (inode, offset, length) of every write that no completed flush covers and, by inode, the sectors that a
+    completed flush covers and a later write shares. These are left intact."""
     covered = {}
     pending = {}
     for line in log.read_text().splitlines():
@@ -79,7 +65,7 @@ def flushed_ranges(log):
                 sectors.add(done[1] // SECTOR)
                 sectors.add((done[1] + max(done[2], 1) - 1) // SECTOR)
             pending[inode] = [w for w in pending.get(inode, []) if not covers(kind, number, w)]
-    return covered
+    return [(inode, offset, length) for inode, writes in pending.items() for _, offset, length in writes], covered
 
 
 def lose_power(region, logs, rng):
@@ -90,8 +76,8 @@ def lose_power(region, logs, rng):
             paths[path.stat().st_ino] = path
     writes = lost = 0
     for log in logs:
-        covered = flushed_ranges(log)
-        for inode, offset, length in at_risk(log):
+        at_risk, covered = replay(log)
+        for inode, offset, length in at_risk:
             path = paths.get(inode)
             if path is None or length == 0:
                 continue

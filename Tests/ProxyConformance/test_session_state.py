@@ -11,10 +11,6 @@ import pytest
 from proxied import until
 
 
-def pids(connection, n=1):
-    return connection.execute("SELECT pg_backend_pid()").fetchone()[0]
-
-
 def churn(cluster, count=6):
     """Runs other clients' transactions, so that the next one lands on a different backend."""
     held = [cluster.connect(autocommit=False) for _ in range(3)]

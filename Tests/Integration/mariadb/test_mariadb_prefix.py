@@ -7,35 +7,11 @@ is at or below x, and hold none sent after a sample whose log ended at or above 
 `mariadb-check --extended`, and agree with the binlog, if any, about what was committed.
 """
 
-import threading
-
 import pytest
 
+from harness.sampler import Sampler
 from maria_bank import Bank, check_tables, compare_binlog, create, invariants
 from maria_wire import Connection
-
-
-class Sampler(threading.Thread):
-    def __init__(self, region, bank):
-        super().__init__(daemon=True)
-        self.region, self.bank = region, bank
-        self.samples = []
-        self.stopping = threading.Event()
-
-    def take(self):
-        before = self.bank.mark()
-        cluster = self.region.cluster()
-        after = self.bank.mark()
-        if cluster and cluster["vdl"] is not None and cluster.get("driver"):
-            self.samples.append((cluster["vdl"], cluster["driver"]["end"], before, after))
-
-    def run(self):
-        while not self.stopping.wait(0.15):
-            self.take()
-
-    def around(self, lsn):
-        before = [s for s in self.samples if s[0] <= lsn][-1][2]
-        return before, next(s for s in self.samples if s[1] >= lsn)[3]
 
 
 def look(region, sampler, lsn):
@@ -68,8 +44,7 @@ def test_prefix_oracle(make_maria, rng, seed, is_long, layout, settings):
         sampler.start()
         bank.wait_for_commits(4000 if is_long else 400)
         bank.pause()
-        sampler.stopping.set()
-        sampler.join(60)
+        sampler.stop()
         sampler.take()
         low, high = sampler.samples[0][0], sampler.samples[-1][0]
         picks = sorted(rng.randint(low, high) for _ in range(12 if is_long else 3)) + [high]
