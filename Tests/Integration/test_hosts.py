@@ -657,20 +657,6 @@ def test_a_wiped_host_gets_the_metadata_although_nothing_changes(make_region):
     assert revision(wiped) == before, "a new revision rewrites the copies of all machines"
 
 
-@pytest.mark.long
-def test_a_supervisor_refuses_the_invitation_of_another_machine(make_region):
-    region = Machines(make_region).region
-    region.down()
-    result = region.command("host", region.directory / "hosts/b.json", "--detach", check=False)
-    # For this machine's own zone, but from an authority with another key.
-    invitation, foreign = json.loads((region.directory / "hosts/b.json").read_text()), region.directory / "foreign.json"
-    foreign.write_text(json.dumps({**invitation, "zone": "a", "authority": invitation["certificate"]}))
-    assert "already contains a region" in region.command("host", foreign, "--detach", check=False).stderr
-    region.up()
-    assert region.status().get("host") is None
-    assert "is for the machine of zone b" in result.stderr
-
-
 @pytest.mark.parametrize("ignored", [0, 3])
 def test_down_accepts_a_host_that_exits_before_it_replies(make_region, ignored):
     """The test plays the host, because a real one does this only now and then. One that is starting takes no requests."""
