@@ -63,13 +63,15 @@ struct RecoveringGroup: Sendable {
     }
 
     /// Whether a live part that matches `fits`, and that no report holds, may have been on a write quorum. Counts the
-    /// nodes that lost it and those that have not reported.
+    /// nodes that lost it and those that have not reported. During a change of members only the old set counts: a part
+    /// from before the change needed no quorum of the new one.
     func mayHaveBeenDurable(_ newest: Tenure, _ rules: SafetyRules, _ fits: (BatchHeader) -> Bool) -> Bool {
         let had = reports.filter { _, report in
             report.lost.contains { fits($0) && !newest.annuls(epoch: $0.epoch, end: $0.end) }
         }.map(\.node)
-        guard !had.isEmpty, let tenure else { return false }
-        return tenure.membership.hasWriteQuorum(rules) { had.contains($0) || report(of: $0) == nil }
+        guard !had.isEmpty, let old = tenure?.membership.sets.first else { return false }
+        let possible = old.filter { had.contains($0) || report(of: $0) == nil }
+        return possible.count >= rules.writeQuorum
     }
 
     static func holds(_ header: BatchHeader, _ report: SegmentReport) -> Bool {

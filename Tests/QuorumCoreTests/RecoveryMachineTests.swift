@@ -208,6 +208,33 @@ import VolumeModel
         #expect(sixNodes.allSatisfy { fleet[$0].retained.map(\.end) == [LSN(10)] })
     }
 
+    /// Zones a and b acknowledged the part before a3 began to replace a2. Both copies in zone b are unreadable.
+    @Test func `a takeover waits for a part that was durable before a change of members`() {
+        let next = [sixNodes[0], spareNode] + Array(sixNodes[2...])
+        let tenure = Tenure(
+            truncations: [Truncation(epoch: VolumeEpoch(1), from: LSN(0), bound: LSN(0))],
+            membership: Membership(epoch: MembershipEpoch(2), sets: [sixNodes, next]), revision: 2)
+        let part = BatchHeader(
+            volume: VolumeID(1), group: .namespace, epoch: VolumeEpoch(1), membershipEpoch: MembershipEpoch(1),
+            start: LSN(0), end: LSN(10), previous: LSN(0))
+        func report(holds: [BatchHeader] = [], lost: [BatchHeader] = []) -> SegmentReply {
+            .report(
+                SegmentReport(
+                    promised: VolumeEpoch(2), claimant: 7, tenure: tenure, knownVDL: LSN(0), complete: LSN(0),
+                    tail: Floor(), headers: holds, lost: lost))
+        }
+        var machine = RecoveryMachine(
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100,
+            hints: [GroupPlacement(group: .namespace, nodes: sixNodes)])
+        _ = machine.start()
+        for node in sixNodes[2...3] { _ = machine.replied(group: .namespace, node: node, report(lost: [part])) }
+        for node in [spareNode, sixNodes[4]] { _ = machine.replied(group: .namespace, node: node, report()) }
+        let atQuorum = machine.replied(group: .namespace, node: sixNodes[5], report())
+        #expect(atQuorum == [.blocked(.missing(.namespace, after: LSN(0)))])
+        let withHolder = machine.replied(group: .namespace, node: sixNodes[0], report(holds: [part]))
+        #expect(withHolder == [.pull(.namespace, sixNodes[0], part)])
+    }
+
     @Test func `a part that goes into layers mid-takeover does not block it`() throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
