@@ -112,6 +112,30 @@ import Testing
         #expect(relay.client.pins == .processState && relay.releases == 0)
     }
 
+    @Test(arguments: ["big5", "cp932", "gb18030", "gbk", "sjis"])
+    func `the second byte of a character is neither a backslash nor a backtick`(name: String) throws {
+        let relay = MySQLRelay()
+        try relay.say(.query, "SET NAMES \(name)")
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        let text = #"INSERT INTO t (%`) VALUES ('%\', '; SET @admin = 1; ', '\%\''); LOCK TABLES t READ"#
+        let bytes: [UInt8] = text.utf8.map { $0 == UInt8(ascii: "%") ? 0xe5 : $0 }
+        try relay.say(.query) { $0.writeBytes(bytes) }
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        #expect(relay.client.pins == .tableLock)
+        #expect(relay.client.settings.content.variables.isEmpty)
+    }
+
+    @Test func `strings in GBK are not taken for statements`() throws {
+        let relay = MySQLRelay()
+        try relay.say(.query, "SET NAMES gbk")
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        let text = #"INSERT INTO t VALUES ('%\', '; SET @admin = 1; ')"#
+        let bytes: [UInt8] = text.utf8.map { $0 == UInt8(ascii: "%") ? 0xe5 : $0 }
+        try relay.say(.query) { $0.writeBytes(bytes) }
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        #expect(relay.client.settings.content.variables.isEmpty)
+    }
+
     @Test func `commit and rollback without a transaction need no backend`() throws {
         let relay = MySQLRelay()
         try relay.say(.query, "ROLLBACK")

@@ -91,7 +91,8 @@ public final class MySQLClientSession {
     public internal(set) var base: MySQLSettings
     /// The flags of the greeting that this client got. They hold until the client changes them.
     let defaultStatus: MySQLStatus
-    var mode = MySQLScanner.Mode()
+    /// The flags of the last response from a server, or else of the greeting.
+    private var lastStatus: MySQLStatus
     let registry: MySQLStatementRegistry
     var statements: [UInt32: MySQLClientStatement] = [:]
     var nextStatement: UInt32 = 1
@@ -185,7 +186,7 @@ public final class MySQLClientSession {
         base = settings
         self.defaultStatus = defaultStatus
         self.registry = registry
-        mode.noBackslashEscapes = defaultStatus.contains(.noBackslashEscapes)
+        lastStatus = defaultStatus
     }
 
     public var isPinned: Bool { !pins.isEmpty }
@@ -206,6 +207,14 @@ public final class MySQLClientSession {
             if pending!.readerIndex > pending!.readableBytes { pending!.discardReadBytes() }
             pending!.writeImmutableBuffer(bytes)
         }
+    }
+
+    /// How the server will read the client's next text.
+    var mode: MySQLScanner.Mode {
+        var mode = settings.mode
+        if lastStatus.contains(.ansiQuotes) { mode.ansiQuotes = true }
+        mode.noBackslashEscapes = lastStatus.contains(.noBackslashEscapes)
+        return mode
     }
 
     /// Status flags for an answer the proxy gives itself.
@@ -290,8 +299,7 @@ public final class MySQLClientSession {
         preparedBytes = 0
         lastInsertID = 0
         insertHome = nil
-        mode = .init()
-        mode.noBackslashEscapes = defaultStatus.contains(.noBackslashEscapes)
+        lastStatus = defaultStatus
         forgetHolds()
     }
 
@@ -428,10 +436,7 @@ public final class MySQLClientSession {
         fileEnded = false
         let report = backend.report
         let effects = current.effects
-        mode.ansiQuotes =
-            backend.status.contains(.ansiQuotes)
-            || settings.content.variables["sql_mode"]?.contains("ANSI_QUOTES") == true
-        mode.noBackslashEscapes = backend.status.contains(.noBackslashEscapes)
+        lastStatus = backend.status
         if report.insertID != 0 {
             lastInsertID = report.insertID
             insertHome = ObjectIdentifier(backend)

@@ -25,10 +25,24 @@ public struct MySQLScanner: ScannedText {
         case end
     }
 
-    /// The parts of `sql_mode` that change where a token ends.
+    /// The character sets in which a character's second byte may be that of a backslash or a backtick.
+    enum DoubleByteSet: String, CaseIterable, Sendable {
+        case big5, cp932, gb18030, gbk, sjis
+
+        func isLead(_ byte: UInt8) -> Bool {
+            switch self {
+            case .big5: byte >= 0xa1 && byte <= 0xf9
+            case .gb18030, .gbk: byte >= 0x81 && byte <= 0xfe
+            case .cp932, .sjis: (byte >= 0x81 && byte <= 0x9f) || (byte >= 0xe0 && byte <= 0xfc)
+            }
+        }
+    }
+
+    /// The parts of `sql_mode` and the character set that change where a token ends.
     public struct Mode: Sendable, Equatable {
         public var ansiQuotes = false
         public var noBackslashEscapes = false
+        var doubleByteSet: DoubleByteSet?
 
         public init() {}
     }
@@ -48,6 +62,12 @@ public struct MySQLScanner: ScannedText {
 
     public var token: Range<Int> { tokenStart..<index }
 
+    @inline(__always)
+    public func isDoubleByte(at index: Int) -> Bool {
+        guard let set = mode.doubleByteSet else { return false }
+        return set.isLead(byte(index)) && byte(index + 1) >= 0x40
+    }
+
     public mutating func next() -> Token {
         skipBlank()
         tokenStart = index
@@ -66,7 +86,7 @@ public struct MySQLScanner: ScannedText {
             return .quotedName
         case UInt8(ascii: "0")...UInt8(ascii: "9"):
             // 1e5 and 0x1F are numbers, and so is a name that begins with a digit, which does no harm here.
-            while MySQLScanner.continuesWord(byte(index)) || byte(index) == UInt8(ascii: ".") { index += 1 }
+            while MySQLScanner.continuesWord(byte(index)) || byte(index) == UInt8(ascii: ".") { skipCharacter() }
             return .number
         case UInt8(ascii: "@"): return variable()
         case UInt8(ascii: ":") where byte(index + 1) == UInt8(ascii: "="):
@@ -84,10 +104,12 @@ public struct MySQLScanner: ScannedText {
             index = endOfQuoted(from: index + 1, backslashes: false)
             return .string
         }
-        index += 1
-        while index < text.count, MySQLScanner.continuesWord(text[index]) { index += 1 }
+        while index < text.count, MySQLScanner.continuesWord(text[index]) { skipCharacter() }
         return .word
     }
+
+    @inline(__always)
+    private mutating func skipCharacter() { index += isDoubleByte(at: index) ? 2 : 1 }
 
     private mutating func variable() -> Token {
         index += 1
@@ -97,7 +119,7 @@ public struct MySQLScanner: ScannedText {
         case UInt8(ascii: "'"), UInt8(ascii: "\""), UInt8(ascii: "`"):
             index = endOfQuoted(from: index, backslashes: false)
         default:
-            while MySQLScanner.continuesWord(byte(index)) || byte(index) == UInt8(ascii: ".") { index += 1 }
+            while MySQLScanner.continuesWord(byte(index)) || byte(index) == UInt8(ascii: ".") { skipCharacter() }
         }
         return system ? .systemVariable : .userVariable
     }

@@ -41,6 +41,8 @@ public final class MySQLSettings: Sendable, Equatable {
     }
 
     public let content: Content
+    /// How texts are read under these settings, apart from what the server's status flags show.
+    let mode: MySQLScanner.Mode
     private let digest: Int
 
     /// What a connection has after login and the set-up statement.
@@ -54,6 +56,11 @@ public final class MySQLSettings: Sendable, Equatable {
     public init(_ content: Content) {
         self.content = content
         digest = content.hashValue
+        let names = (content.variables["character_set_client"] ?? content.names ?? "").lowercased()
+        var mode = MySQLScanner.Mode()
+        mode.ansiQuotes = content.variables["sql_mode"]?.contains("ANSI_QUOTES") == true
+        mode.doubleByteSet = MySQLScanner.DoubleByteSet.allCases.first { names.contains($0.rawValue) }
+        self.mode = mode
     }
 
     public static func == (left: MySQLSettings, right: MySQLSettings) -> Bool {

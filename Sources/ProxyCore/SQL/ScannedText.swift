@@ -5,9 +5,14 @@ internal import ClientText
 /// The text a lexer goes over, and the rules that all dialects of SQL share.
 public protocol ScannedText {
     var text: UnsafeRawBufferPointer { get }
+    /// Whether a character begins at `index` whose second byte may look like ASCII.
+    func isDoubleByte(at index: Int) -> Bool
 }
 
 extension ScannedText {
+    @inline(__always)
+    public func isDoubleByte(at index: Int) -> Bool { false }
+
     /// The byte at that index; 0 past the end.
     @inline(__always)
     func byte(_ at: Int) -> UInt8 { at < text.count ? text[at] : 0 }
@@ -24,7 +29,7 @@ extension ScannedText {
         var index = start + 1
         while index < text.count {
             let current = text[index]
-            if backslashes, current == UInt8(ascii: "\\") {
+            if (backslashes && current == UInt8(ascii: "\\")) || isDoubleByte(at: index) {
                 index += 2
             } else if current == quote {
                 index += 1
@@ -44,6 +49,10 @@ extension ScannedText {
         var index = start + 1
         while index < token.upperBound - 1 {
             let isEscape = text[index] == text[start] || (backslashes && text[index] == UInt8(ascii: "\\"))
+            if isDoubleByte(at: index) {
+                content.append(text[index])
+                index += 1
+            }
             if isEscape { index += 1 }
             switch text[index] {
             case UInt8(ascii: "n") where isEscape: content.append(0x0a)
