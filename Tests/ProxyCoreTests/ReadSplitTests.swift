@@ -52,6 +52,18 @@ import Testing
         #expect(try need(session(text)) == .backend)
     }
 
+    @Test(arguments: ["on", "off"])
+    func `quotes follow standard_conforming_strings`(value: String) throws {
+        let session = PostgresClientSession(
+            settings: .none, reported: ["standard_conforming_strings": value], defaults: [:], registry: registry)
+        session.splitsReads = true
+        var bytes = ByteBuffer()
+        bytes.writePostgresQuery(#"SELECT 'a\', ', pg_advisory_lock(1) --'"#)
+        session.append(bytes)
+        let expected: PostgresClientSession.Need = value == "on" ? .reader : .backend
+        #expect(try need(session) == expected)
+    }
+
     @Test func `a read that a reader refuses is transparently retried on the writer`() throws {
         let session = session("SELECT f()")
         let (reader, writer) = (backend(), backend())

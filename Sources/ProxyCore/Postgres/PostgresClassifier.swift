@@ -8,11 +8,13 @@
 public struct PostgresClassifier {
     /// With this on, `nextval`, `currval` and `lastval` pin, so that sequence functions answer as without a proxy.
     public var pinsSequences = false
+    /// `standard_conforming_strings` is off.
+    var backslashes = false
 
     public init(pinsSequences: Bool = false) { self.pinsSequences = pinsSequences }
 
     public func classify(_ text: UnsafeRawBufferPointer) -> ScriptEffects {
-        var scanner = PostgresScanner(text)
+        var scanner = PostgresScanner(text, backslashes: backslashes)
         var effects: [StatementEffect] = []
         var plain = 0
         while true {

@@ -62,7 +62,8 @@ extension PostgresClientSession {
         guard end >= start, classify(input, from: start, to: end) == .plain else { return false }
         let offset = start - input.readerIndex
         return input.withUnsafeReadableBytes {
-            ReadText.isRead(postgres: UnsafeRawBufferPointer(rebasing: $0[offset..<(offset + end - start)]))
+            let text = UnsafeRawBufferPointer(rebasing: $0[offset..<(offset + end - start)])
+            return ReadText.isRead(postgres: text, backslashes: classifier.backslashes)
         }
     }
 

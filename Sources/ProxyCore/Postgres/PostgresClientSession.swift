@@ -68,7 +68,10 @@ public final class PostgresClientSession {
     /// What RESET returns to: the client's startup parameters.
     public internal(set) var base: SessionSettings
     public internal(set) var reported: [String: String] {
-        didSet { reportedDigest = reported.hashValue }
+        didSet {
+            reportedDigest = reported.hashValue
+            classifier.backslashes = reported["standard_conforming_strings"] == "off"
+        }
     }
     /// Spares each transaction a comparison of the client's and the backend's `reported`.
     private(set) var reportedDigest: Int
@@ -80,7 +83,7 @@ public final class PostgresClientSession {
     /// Possible custom parameters in the long statements since the last audit.
     var guessedNames: Set<String> = []
     let registry: StatementRegistry
-    let classifier: PostgresClassifier
+    private(set) var classifier: PostgresClassifier
     var statements = StatementTable()
     /// A Parse message for the unnamed statement, to be repeated where the server does not have it.
     var unnamedParse: ByteBuffer?
@@ -183,6 +186,7 @@ public final class PostgresClientSession {
         self.defaults = defaults
         self.registry = registry
         self.classifier = classifier
+        self.classifier.backslashes = reported["standard_conforming_strings"] == "off"
     }
 
     public var isPinned: Bool { !pins.isEmpty }

@@ -20,12 +20,17 @@ public struct PostgresScanner: ScannedText {
     }
 
     public let text: UnsafeRawBufferPointer
+    /// `standard_conforming_strings` is off, so backslashes escape in ordinary strings too.
+    private let backslashes: Bool
     /// Where the token last returned begins and ends.
     public private(set) var tokenStart = 0
     public private(set) var index = 0
 
     /// The caller keeps `text` alive and unchanged while the scanner is in use.
-    public init(_ text: UnsafeRawBufferPointer) { self.text = text }
+    public init(_ text: UnsafeRawBufferPointer, backslashes: Bool = false) {
+        self.text = text
+        self.backslashes = backslashes
+    }
 
     public mutating func next() -> Token {
         skipBlank()
@@ -35,7 +40,7 @@ public struct PostgresScanner: ScannedText {
         if PostgresScanner.startsWord(first) { return wordOrPrefixedString(first) }
         switch first {
         case UInt8(ascii: "'"):
-            index = endOfQuoted(from: index, backslashes: false)
+            index = endOfQuoted(from: index, backslashes: backslashes)
             return .string
         case UInt8(ascii: "\""):
             index = endOfQuoted(from: index, backslashes: false)
@@ -63,7 +68,7 @@ public struct PostgresScanner: ScannedText {
                 index = endOfQuoted(from: index + 1, backslashes: true)
                 return .string
             case UInt8(ascii: "b"), UInt8(ascii: "x"), UInt8(ascii: "n"):
-                index = endOfQuoted(from: index + 1, backslashes: false)
+                index = endOfQuoted(from: index + 1, backslashes: backslashes)
                 return .string
             default: break
             }
@@ -97,10 +102,11 @@ public struct PostgresScanner: ScannedText {
             while text[tokenStart + tagLength - 1] != UInt8(ascii: "$") { tagLength += 1 }
             content = Array(text[tokenStart..<index].dropFirst(tagLength).dropLast(tagLength))
         } else {
-            content = unquoted(tokenStart..<index, backslashes: lowercasedFirst(tokenStart) == UInt8(ascii: "e"))
+            let escapes = backslashes || lowercasedFirst(tokenStart) == UInt8(ascii: "e")
+            content = unquoted(tokenStart..<index, backslashes: escapes)
         }
         content.withUnsafeBytes { bytes in
-            var inner = PostgresScanner(bytes)
+            var inner = PostgresScanner(bytes, backslashes: backslashes)
             body(&inner)
         }
     }

@@ -9,8 +9,8 @@ enum ReadText {
     private static let verbs: [StaticString] = ["select", "values", "with", "table"]
     private static let writingWords: [StaticString] = ["into", "update", "share", "insert", "delete", "merge", "lock"]
 
-    static func isRead(postgres text: UnsafeRawBufferPointer) -> Bool {
-        var scanner = PostgresScanner(text)
+    static func isRead(postgres text: UnsafeRawBufferPointer, backslashes: Bool) -> Bool {
+        var scanner = PostgresScanner(text, backslashes: backslashes)
         var token = scanner.next()
         while token == .symbol(UInt8(ascii: "(")) { token = scanner.next() }
         guard token == .word, spells(scanner, scanner.tokenStart..<scanner.index, verbs) else { return false }
