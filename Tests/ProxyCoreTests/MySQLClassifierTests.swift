@@ -47,7 +47,7 @@ import Testing
         ("PREPARE `S` FROM 'SELECT ?'", [.prepare("s", "PREPARE `S` FROM 'SELECT ?'")]),
         ("DEALLOCATE PREPARE s", [.deallocate("s")]),
         ("SELECT GET_LOCK('x', 10)", [.lock("'x'")]),
-        ("CREATE TEMPORARY TABLE IF NOT EXISTS db.`T` (x int)", [.createTemporary(.init("T", in: "db"))]),
+        ("CREATE TEMPORARY TABLE IF NOT EXISTS db.`T` (x int)", [.createTemporary(MySQLEffects.Table("T", in: "db"))]),
         ("DROP TEMPORARY TABLE IF EXISTS a, b.c", [.drop(.init("a")), .drop(.init("c", in: "b"))]),
     ])
     func `session state changes are detected`(text: String, changes: [MySQLEffects.Change]) {
@@ -108,7 +108,10 @@ import Testing
         #expect(effects("SELECT 'a\\'; LOCK TABLES t READ; '", mode: mode).pins == .tableLock)
         mode = .init()
         mode.ansiQuotes = true
-        #expect(effects("CREATE TEMPORARY TABLE \"My\" (x int)", mode: mode).changes == [.createTemporary(.init("My"))])
+        #expect(
+            effects("CREATE TEMPORARY TABLE \"My\" (x int)", mode: mode).changes == [
+                .createTemporary(MySQLEffects.Table("My"))
+            ])
     }
 
     @Test func `creating a routine does not apply the effects of its body`() {

@@ -136,6 +136,21 @@ import Testing
         #expect(relay.client.settings.content.variables.isEmpty)
     }
 
+    @Test(arguments: [
+        "DO GET_LOCK('a', 1), GET_LOCK(CONCAT('b', 1), 1)", "DO RELEASE_ALL_LOCKS(); DO GET_LOCK(@name, 1)",
+        "DO GET_LOCK('caf%', 1)", "DROP TABLE IF EXISTS t; CREATE TEMPORARY TABLE 2024_sales (a int)",
+    ])
+    func `a lock or table whose name is not known keeps its pin`(text: String) throws {
+        let relay = MySQLRelay()
+        let latin1: [UInt8] = text.utf8.map { $0 == UInt8(ascii: "%") ? 0xe9 : $0 }
+        try relay.say(.query) { $0.writeBytes(latin1) }
+        _ = relay.takeSent()
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        // The audit, if there is one, finds none of the locks that it asks for.
+        if relay.takeSent().readableBytes > 0 { try relay.answer(MySQLReply.rows([])) }
+        #expect(relay.client.isPinned && relay.releases == 0)
+    }
+
     @Test func `commit and rollback without a transaction need no backend`() throws {
         let relay = MySQLRelay()
         try relay.say(.query, "ROLLBACK")

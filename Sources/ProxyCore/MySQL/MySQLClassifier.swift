@@ -155,9 +155,12 @@ public struct MySQLClassifier: Sendable {
     private func lockFunction(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
         effects.pins.insert(.advisoryLock)
         var probe = scanner
-        guard probe.next() == .symbol(UInt8(ascii: "(")), probe.next() == .string else { return }
+        guard probe.next() == .symbol(UInt8(ascii: "(")), probe.next() == .string else {
+            return effects.changes.append(.lock(nil))
+        }
         let name = probe.string(probe.token)
-        if probe.next() == .symbol(UInt8(ascii: ",")) { effects.changes.append(.lock(name)) }
+        let isKnown = probe.next() == .symbol(UInt8(ascii: ",")) && !name.isLossy
+        effects.changes.append(.lock(isKnown ? name : nil))
     }
 
     /// BEGIN NOT ATOMIC runs a block like a procedure. The statements in it are classified next.
@@ -205,7 +208,7 @@ public struct MySQLClassifier: Sendable {
             }
             if temporary, token == .word, scanner.isWord("table") || scanner.isWord("sequence") {
                 effects.pins.insert(.temporaryObject)
-                if let name = objectName(&scanner) { effects.changes.append(.createTemporary(name)) }
+                effects.changes.append(.createTemporary(objectName(&scanner)))
                 break
             }
             if token == .word, scanner.isWord("table") || scanner.isWord("view") || scanner.isWord("index") { break }

@@ -51,7 +51,6 @@ extension MySQLClientSession {
         } else {
             noteFailure(of: effects)
         }
-        noteNamelessPins(effects)
         // On another backend, the prepared statements would be replayed in the new database.
         if !before.content.prepared.isEmpty, settings.content.database != before.content.database { pin(.processState) }
         let explained =
@@ -104,7 +103,7 @@ extension MySQLClientSession {
         switch change {
         // Locks and temporary tables pin again, because an earlier statement in the text may have cleared the pin.
         case .lock(let name):
-            if lockNames.count < Self.lockNamesMost || lockNames.contains(name) {
+            if let name, lockNames.count < Self.lockNamesMost || lockNames.contains(name) {
                 lockNames.insert(name)
             } else {
                 unknownLock = true
@@ -115,7 +114,7 @@ extension MySQLClientSession {
             unknownLock = false
             pins.remove(.advisoryLock)
         case .createTemporary(let table):
-            temporaryTables.insert(qualified(table))
+            if let table { temporaryTables.insert(qualified(table)) } else { unknownTemporary = true }
             pin(.temporaryObject)
         case .drop(let table):
             temporaryTables.remove(qualified(table))
@@ -130,20 +129,6 @@ extension MySQLClientSession {
 
     private func qualified(_ table: MySQLEffects.Table) -> MySQLEffects.Table {
         MySQLEffects.Table(table.name, in: table.database ?? settings.content.database)
-    }
-
-    /// Locks and temporary tables whose names the text does not show end only with the session.
-    private func noteNamelessPins(_ effects: MySQLEffects) {
-        if effects.pins.contains(.advisoryLock),
-            !effects.changes.contains(where: { if case .lock = $0 { true } else { false } })
-        {
-            unknownLock = true
-        }
-        if effects.pins.contains(.temporaryObject),
-            !effects.changes.contains(where: { if case .createTemporary = $0 { true } else { false } })
-        {
-            unknownTemporary = true
-        }
     }
 
     func pin(_ reasons: PinReasons) {

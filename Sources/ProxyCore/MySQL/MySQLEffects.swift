@@ -15,10 +15,11 @@ public struct MySQLEffects: Sendable, Equatable {
         /// `PREPARE name FROM 'text'`: the name and the whole statement.
         case prepare(String, String)
         case deallocate(String)
-        /// `GET_LOCK` with a constant, quotes included.
-        case lock(String)
+        /// `GET_LOCK` and its constant, quotes included; nil if the name is not known.
+        case lock(String?)
         case unlockAll
-        case createTemporary(Table)
+        /// Nil if the name is not known.
+        case createTemporary(Table?)
         case drop(Table)
 
         /// Whether the session's record would stay wrong if it were unknown whether this happened.
