@@ -65,6 +65,7 @@ import Testing
         ("SET last_insert_id = 5", .changesInsertID),
         ("CALL p(1, @sum)", .returnsVariables), ("EXECUTE s USING @a", .returnsVariables),
         ("LOAD DATA INFILE 'f' INTO TABLE t (a, @b)", .returnsVariables),
+        ("GET DIAGNOSTICS CONDITION 1 @code = MYSQL_ERRNO", .returnsVariables),
         ("SHOW WARNINGS", .readsDiagnostics), ("SELECT ROW_COUNT()", .readsDiagnostics),
         ("SELECT SQL_CALC_FOUND_ROWS 1", .leavesDiagnostics), ("SET TRANSACTION READ ONLY", .setsTransaction),
         ("ALTER TABLE t ADD b int", .definition), ("UNLOCK TABLES", .unlocksTables),

@@ -88,7 +88,10 @@ public struct MySQLClassifier: Sendable {
         case UInt8(ascii: "p"):
             if scanner.isWord("prepare") { return prepare(&scanner, &effects) }
         case UInt8(ascii: "g"):
-            if scanner.isWord("get") { effects.flags.insert(.readsDiagnostics) }
+            if scanner.isWord("get") {
+                effects.flags.insert(.readsDiagnostics)
+                returns = true
+            }
         default: break
         }
         body(&scanner, &effects, returns: returns)
