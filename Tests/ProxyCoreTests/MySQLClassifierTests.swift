@@ -102,6 +102,16 @@ import Testing
         }
     }
 
+    @Test(arguments: ["/*!80000 % */", "/*M! % */", "IF 0 THEN DO 1; %; END IF", "WHILE 0 DO DO 1; %; END WHILE"])
+    func `a statement that the server may skip is not taken for granted`(frame: String) {
+        func framed(_ text: String) -> MySQLEffects { effects(frame.split(separator: "%").joined(separator: text)) }
+        #expect(framed("SET @a = 1").flags.contains(.returnsVariables))
+        #expect(framed("SET NAMES latin1").pins == .processState)
+        #expect(framed("SET autocommit = 0").shortcut == nil)
+        #expect(framed("DROP TEMPORARY TABLE t").changes.isEmpty)
+        #expect(framed("DO RELEASE_ALL_LOCKS()").changes.isEmpty)
+    }
+
     @Test func `quotes follow sql_mode`() {
         var mode = MySQLScanner.Mode()
         #expect(effects("SELECT 'a\\'; LOCK TABLES t READ; '").pins.isEmpty)

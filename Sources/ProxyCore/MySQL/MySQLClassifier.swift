@@ -18,6 +18,7 @@ public struct MySQLClassifier: Sendable {
         var scanner = MySQLScanner(text, mode: mode)
         effects.isScript = statements(&scanner, &effects) > 1
         if effects.isScript || truncated { effects.shortcut = nil }
+        if effects.isConditional || scanner.hasConditionalComment { effects.doubtChanges() }
         return effects
     }
 
@@ -51,17 +52,17 @@ public struct MySQLClassifier: Sendable {
                 returns = true
             }
             // MariaDB runs CASE, FOR, IF, LOOP, REPEAT and WHILE outside routines too.
-            if scanner.isWord("case") { effects.flags.insert(.calls) }
+            if scanner.isWord("case") { effects.beginCompound() }
         case UInt8(ascii: "i"):
-            if scanner.isWord("if") { effects.flags.insert(.calls) }
+            if scanner.isWord("if") { effects.beginCompound() }
         case UInt8(ascii: "w"):
-            if scanner.isWord("while") { effects.flags.insert(.calls) }
+            if scanner.isWord("while") { effects.beginCompound() }
         case UInt8(ascii: "e"):
             if scanner.isWord("execute") { return execute(&scanner, &effects) }
         case UInt8(ascii: "r"):
             if scanner.isWord("rollback") { return transactionEnd(.rollback, &scanner, &effects) }
             if scanner.isWord("rename") { effects.flags.formUnion([.definition, .renames]) }
-            if scanner.isWord("repeat") { effects.flags.insert(.calls) }
+            if scanner.isWord("repeat") { effects.beginCompound() }
         case UInt8(ascii: "d"):
             if scanner.isWord("drop") { return drop(&scanner, &effects) }
             if scanner.isWord("deallocate") { return deallocate(&scanner, &effects) }
@@ -69,13 +70,13 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("alter") { alter(scanner, &effects) }
         case UInt8(ascii: "l"):
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
-            if scanner.isWord("loop") { effects.flags.insert(.calls) }
+            if scanner.isWord("loop") { effects.beginCompound() }
             returns = scanner.isWord("load")
         case UInt8(ascii: "u"):
             if scanner.isWord("unlock") { unlock(scanner, &effects) }
         case UInt8(ascii: "f"):
             if scanner.isWord("flush") { return flush(&scanner, &effects) }
-            if scanner.isWord("for") { effects.flags.insert(.calls) }
+            if scanner.isWord("for") { effects.beginCompound() }
         case UInt8(ascii: "h"):
             if scanner.isWord("handler") { effects.pins.insert(.processState) }
         case UInt8(ascii: "b"):
@@ -170,7 +171,7 @@ public struct MySQLClassifier: Sendable {
     private func begin(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         var probe = scanner
         guard probe.next() == .word, probe.isWord("not"), probe.next() == .word else { return body(&scanner, &effects) }
-        effects.flags.formUnion([.changesInsertID, .calls, .returnsVariables])
+        effects.beginCompound()
         scanner = probe
     }
 

@@ -94,6 +94,8 @@ public struct MySQLEffects: Sendable, Equatable {
     public var shortcut: Shortcut?
     /// The text has several statements, so an error does not show which of `changes` happened.
     var isScript = false
+    /// The text has a compound statement, parts of which may not run even if it succeeds.
+    var isConditional = false
     var setsNames = false
     /// The variables of SET STATEMENT. The server reports their temporary values as if they were the session's.
     var statementVariables: Set<String> = []
@@ -106,6 +108,23 @@ public struct MySQLEffects: Sendable, Equatable {
     mutating func lockTables() {
         pins.insert(.tableLock)
         flags.remove(.unlocksTables)
+    }
+
+    /// A compound statement runs like a procedure.
+    mutating func beginCompound() {
+        flags.formUnion([.changesInsertID, .calls, .returnsVariables])
+        isConditional = true
+    }
+
+    /// Makes the effects hold whichever statements the server has skipped.
+    mutating func doubtChanges() {
+        shortcut = nil
+        if changes.contains(where: \.needsCertainty) { pins.insert(.processState) }
+        for case .userVariable in changes { flags.insert(.returnsVariables) }
+        changes.removeAll { change in
+            if case .drop = change { return true }
+            return change == .unlockAll
+        }
     }
 
     /// There is nothing to record or query after the statement.

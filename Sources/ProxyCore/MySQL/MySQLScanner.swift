@@ -50,6 +50,8 @@ public struct MySQLScanner: ScannedText {
     public let text: UnsafeRawBufferPointer
     private let mode: Mode
     private var inExecutableComment = false
+    /// An executable comment has been passed that some servers skip.
+    private(set) var hasConditionalComment = false
     /// Where the token last returned begins and ends.
     public private(set) var tokenStart = 0
     public private(set) var index = 0
@@ -146,10 +148,14 @@ public struct MySQLScanner: ScannedText {
 
     private mutating func skipComment() {
         var at = index + 2
-        if byte(at) == UInt8(ascii: "M"), byte(at + 1) == UInt8(ascii: "!") { at += 1 }
+        let isForMariaDB = byte(at) == UInt8(ascii: "M") && byte(at + 1) == UInt8(ascii: "!")
+        if isForMariaDB { at += 1 }
         if byte(at) == UInt8(ascii: "!") {
             at += 1
+            let version = at
             while MySQLScanner.isDigit(byte(at)) { at += 1 }
+            // MariaDB skips what is meant for MySQL 5.7 and later.
+            if isForMariaDB || (Int(string(version..<at)) ?? 0) >= 50700 { hasConditionalComment = true }
             index = min(at, text.count)
             inExecutableComment = true
             return
