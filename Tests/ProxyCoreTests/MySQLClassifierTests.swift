@@ -84,7 +84,10 @@ import Testing
         ("CREATE TEMPORARY TABLE t (x int)", .temporaryObject), ("SELECT GET_LOCK(?, 1)", .advisoryLock),
         ("XA START 'a'", .distributedTransaction), ("HANDLER t OPEN", .processState), ("SET ROLE r", .unknownSetting),
         ("PREPARE s FROM @text", .processState), ("CREATE /*!50000 TEMPORARY */ TABLE t (x int)", .temporaryObject),
-        ("LOCK INSTANCE FOR BACKUP", .processState),
+        ("LOCK INSTANCE FOR BACKUP", .processState), ("BACKUP STAGE START", .processState),
+        ("BINLOG 'AAAA'", .processState), ("SET RESOURCE GROUP batch", .processState),
+        ("SET SESSION AUTHORIZATION bob", .processState), ("PREPARE s FROM 'CALL p()'", .processState),
+        ("PREPARE s FROM 'SET TRANSACTION READ ONLY'", .processState),
     ])
     func `statements that pin the session are detected`(text: String, pins: PinReasons) {
         #expect(effects(text).pins == pins)

@@ -66,6 +66,8 @@ import Testing
         ("SELECT pg_advisory_lock(1)", .advisoryLock), ("SELECT pg_try_advisory_lock_shared(1)", .advisoryLock),
         ("LISTEN a", .listen), ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", .holdCursor), ("LOAD 'x'", .processState),
         ("WITH x AS (SELECT pg_advisory_lock(1)) SELECT 1", .advisoryLock),
+        ("SELECT pg_backup_start('a')", .processState),
+        ("SELECT pg_replication_origin_session_setup('a')", .processState),
     ])
     func `state that cannot be replayed pins the session`(text: String, reason: PinReasons) {
         #expect(effects(text).first?.pins == reason)

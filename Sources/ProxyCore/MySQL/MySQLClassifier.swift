@@ -80,7 +80,8 @@ public struct MySQLClassifier: Sendable {
         case UInt8(ascii: "h"):
             if scanner.isWord("handler") { effects.pins.insert(.processState) }
         case UInt8(ascii: "b"):
-            if scanner.isWord("backup") { effects.lockTables() }
+            // UNLOCK TABLES does not end a backup stage. BINLOG leaves a format description for the next one.
+            if scanner.isWord("backup") || scanner.isWord("binlog") { effects.pins.insert(.processState) }
             if scanner.isWord("begin") { return begin(&scanner, &effects) }
         case UInt8(ascii: "x"):
             if scanner.isWord("xa") { return xa(&scanner, &effects) }
@@ -345,7 +346,8 @@ public struct MySQLClassifier: Sendable {
             if text.isLossy { effects.pins.insert(.processState) }
         }
         // EXECUTE does not show what the statement does, so its lasting effects count from now.
-        if !prepared.pins.isEmpty || prepared.changes.contains(where: \.needsCertainty) {
+        let isLasting = !prepared.flags.isDisjoint(with: [.calls, .setsTransaction])
+        if isLasting || !prepared.pins.isEmpty || prepared.changes.contains(where: \.needsCertainty) {
             effects.pins.insert(.processState)
         }
         effects.flags.formUnion(prepared.flags.intersection([.setsRole, .changesTracking]))
@@ -550,6 +552,8 @@ extension MySQLClassifier {
         case "last_insert_id", "identity": effects.flags.insert(.changesInsertID)
         // It waits for the next generated value, however many statements come first.
         case "insert_id": effects.pins.insert(.processState)
+        // SET RESOURCE GROUP and SET SESSION AUTHORIZATION change no variable.
+        case "resource", "authorization": effects.pins.insert(.processState)
         case "rand_seed1", "rand_seed2", "gtid_seq_no": effects.flags.insert(.oneShot)
         case "tx_isolation", "tx_read_only", "transaction_isolation", "transaction_read_only":
             // Without a scope, these apply to the next transaction only.

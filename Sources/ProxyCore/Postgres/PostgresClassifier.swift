@@ -173,7 +173,9 @@ public struct PostgresClassifier {
             effect.needsAudit = true
         case 10 where scanner.spells(word, "set_config"):
             setConfig(scanner, &effect)
-        case 14... where scanner.begins(word, "dblink_connect"):
+        case 14... where scanner.begins(word, "dblink_connect"),
+            15 where scanner.spells(word, "pg_backup_start") || scanner.spells(word, "pg_start_backup"),
+            35 where scanner.spells(word, "pg_replication_origin_session_setup"):
             effect.pins.insert(.processState)
         case 16...:
             guard scanner.begins(word, "pg_advisory_") || scanner.begins(word, "pg_try_advisory_") else { return }
