@@ -66,6 +66,7 @@ import Testing
         ("SELECT pg_advisory_lock(1)", .advisoryLock), ("SELECT pg_try_advisory_lock_shared(1)", .advisoryLock),
         ("LISTEN a", .listen), ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", .holdCursor), ("LOAD 'x'", .processState),
         ("WITH x AS (SELECT pg_advisory_lock(1)) SELECT 1", .advisoryLock),
+        ("CREATE TEMP TABLE t ON COMMIT DROP AS SELECT a FROM jobs WHERE pg_try_advisory_lock(a)", .advisoryLock),
         ("SELECT pg_backup_start('a')", .processState),
         ("SELECT pg_replication_origin_session_setup('a')", .processState),
     ])

@@ -399,14 +399,11 @@ public struct PostgresClassifier {
             if scanner.spells(word, "begin"), Self.skip("atomic", &scanner) { return atomicBody(&scanner, effect) }
             if isDatabase, scanner.spells(word, "template") { effect.vacates = Self.name(after: scanner) }
             if words <= 3, scanner.spells(word, "table") { isTable = true }
-            guard isTable, scanner.spells(word, "as") else { continue }
-            if Self.skip("execute", &scanner) {
-                var execution = named(&scanner) { .execute(name: $0, at: $1) }
-                execution.include(effect)
-                return execution
-            }
-            // Only the first AS can introduce the table's query.
-            isTable = false
+            guard isTable, depth == 0, scanner.spells(word, "as") else { continue }
+            guard Self.skip("execute", &scanner) else { return body(&scanner, effect) }
+            var execution = named(&scanner) { .execute(name: $0, at: $1) }
+            execution.include(effect)
+            return execution
         }
     }
 
