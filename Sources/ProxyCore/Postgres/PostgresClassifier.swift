@@ -108,8 +108,7 @@ public struct PostgresClassifier {
             if scanner.spells(verb, "load") { return finish(&scanner, .plain, pins: .processState) }
         case UInt8(ascii: "u"):
             if scanner.spells(verb, "unlisten") { return finish(&scanner, .plain, needsAudit: true) }
-            var table = scanner
-            if scanner.spells(verb, "update"), table.next() == .word, Self.isKeyword("pg_settings", table) {
+            if scanner.spells(verb, "update"), Self.isSettingsView(after: scanner) {
                 return body(&scanner, StatementEffect(.plain, needsAudit: true, changesParsing: true))
             }
         case UInt8(ascii: "p"):
@@ -117,6 +116,17 @@ public struct PostgresClassifier {
         default: break
         }
         return body(&scanner, StatementEffect(.plain))
+    }
+
+    private static func isSettingsView(after scanner: PostgresScanner) -> Bool {
+        var probe = scanner
+        func nextIs(_ word: StaticString) -> Bool {
+            let quote = probe.next() == .quotedName && probe.index - probe.tokenStart >= 2 ? 1 : 0
+            return probe.spells((probe.tokenStart + quote)..<(probe.index - quote), word)
+        }
+        if nextIs("pg_settings") { return true }
+        probe = scanner
+        return nextIs("pg_catalog") && nextIs(".") && nextIs("pg_settings")
     }
 
     /// Skips to the end of the statement without looking at its words.
