@@ -514,8 +514,8 @@ extension MySQLClassifier {
                 if token == .assign { effects.flags.insert(.assignsVariables) }
                 assignment.tokens += 2
             case .symbol(UInt8(ascii: "-")), .symbol(UInt8(ascii: "+")):
+                if assignment.tokens > 0 || !sign.isEmpty { assignment.tokens += 2 }
                 sign = scanner.string(scanner.token)
-                if assignment.tokens > 0 { assignment.tokens += 2 }
             case .symbol(UInt8(ascii: "(")):
                 depth += 1
                 assignment.tokens += 2
@@ -587,19 +587,19 @@ extension MySQLClassifier {
 
     /// `SET NAMES x [COLLATE y]`, `SET CHARACTER SET x`; true when another assignment follows.
     private func names(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) -> Bool {
-        let start = scanner.tokenStart
-        var end = scanner.index
+        // Built from tokens, because a slice of the text could hold one half of an executable comment.
+        var text = scanner.string(scanner.token)
         // CHARACTER SET takes the collation of the default database, which may be another when it is replayed.
         if !scanner.isWord("names") { effects.changes.append(.unreported("collation_connection")) }
         while true {
             let token = scanner.next()
             let more = token == .symbol(UInt8(ascii: ","))
             if more || token == .end || token == .symbol(UInt8(ascii: ";")) {
-                effects.changes.append(.names(scanner.string(start..<end)))
+                effects.changes.append(.names(text))
                 effects.setsNames = true
                 return more
             }
-            end = scanner.index
+            text += " " + scanner.string(scanner.token)
         }
     }
 }
