@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Crypto
 internal import Foundation
 package import Keyring
@@ -25,7 +26,7 @@ extension ClusterNote {
     }
 
     /// The inverse of `sealed`.
-    /// - Throws: if the note was changed in the store, or its master key is unusable
+    /// - Throws: if the note was changed in the store or is invalid, or its master key is unusable
     package func opened(for volume: VolumeID, _ keys: any KeyProvider) throws -> ClusterNote {
         var note = self
         note.isSealed = nil
@@ -36,13 +37,21 @@ extension ClusterNote {
 
     /// Throws like `opened`.
     package func plainDataKey(of volume: VolumeID, _ keys: any KeyProvider) throws -> DataKey {
+        let key: DataKey
         do {
-            return try keys.unwrap(dataKey, context: context(volume))
+            key = try keys.unwrap(dataKey, context: context(volume))
         } catch let error as KeyringError where error.isMismatch {
             throw ObjectStoreError(
                 "the backup of \(volume) was changed in the store, or made with another key ring",
                 remedy: "choose another backup, and check who can write to the store")
         }
+        // Nothing vouches for a note that is not sealed, and a restore divides by the number of blocks in a chunk.
+        guard chunkBytes >= UInt64(BX_BLOCK) else {
+            throw ObjectStoreError(
+                "the backup of \(volume) is damaged: its `chunkBytes` is \(chunkBytes), which is less than a block",
+                remedy: "choose another backup, and check who can write to the store")
+        }
+        return key
     }
 
     private func context(_ volume: VolumeID) -> String {

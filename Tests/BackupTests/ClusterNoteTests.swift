@@ -53,6 +53,14 @@ import VolumeModel
         #expect(try stored.plainDataKey(of: volume, keys) == dataKey)
     }
 
+    @Test(arguments: [0, 8191] as [UInt64])
+    func `an unsealed note with chunks smaller than a block does not open`(chunkBytes: UInt64) {
+        var stored = note
+        stored.chunkBytes = chunkBytes
+        let error = #expect(throws: (any Error).self) { try stored.opened(for: volume, keys) }
+        #expect("\(error as Any)".contains("less than a block"))
+    }
+
     @Test func `a sealed note that was changed does not open`() throws {
         let password = try keys.createDataKey(context: "password").wrapped
         let changes: [(inout ClusterNote) -> Void] = [
