@@ -90,6 +90,12 @@ struct S3Store: ObjectStore {
             if let next { query.append(("continuation-token", next)) }
             if next == nil, !start.isEmpty { query.append(("start-after", bucket.prefix + start)) }
             let page = String(buffer: try request(.GET, nil, query: query).body)
+            // Even a response with status 200 may be cut short, and `IsTruncated` can precede the keys. A cleanup would
+            // delete the data of the snapshots that are not listed.
+            guard let root = page.firstMatch(of: #/<([\w:]+)/#)?.output.1, page.contains("</\(root)>") else {
+                throw ObjectStoreError(
+                    "\(bucket.server) sent an incomplete list of objects", remedy: "check the address, and try again")
+            }
             let (keys, sizes) = (Self.values(of: "Key", in: page), Self.values(of: "Size", in: page))
             for (index, key) in keys.enumerated() {
                 let bytes = sizes.count == keys.count ? UInt64(sizes[index]) : nil

@@ -125,6 +125,27 @@ def test_a_strict_bucket(backed_up_through):
 
 
 @pytest.mark.long
+def test_a_list_that_is_cut_short_is_refused(backed_up_through):
+    """A gateway passes on the beginning of a list as a complete response. The snapshots must not seem to be gone."""
+    s3, is_cutting = create_backend_app("s3"), threading.Event()
+
+    def gateway(environ, start_response):
+        if not (is_cutting.is_set() and "prefix=snapshots" in environ["QUERY_STRING"]):
+            return s3(environ, start_response)
+        return werkzeug.Response("<ListBucketResult><IsTruncated>false</IsTruncated>")(environ, start_response)
+
+    region = backed_up_through("cut", s3, gateway)
+    region.command("backup", "create", "kept")
+    is_cutting.set()
+    with pytest.raises(Failed, match="incomplete list"):
+        region.command("backup", "list")
+    is_cutting.clear()
+    listed = json.loads(region.command("backup", "list", "--json").stdout)["snapshots"]
+    assert [snapshot["name"] for snapshot in listed] == ["kept"]
+    region.down()
+
+
+@pytest.mark.long
 def test_a_slow_upload_is_not_given_up(backed_up_through):
     """The first large object takes a minute and a half, but never stalls for a minute."""
     s3, first, uploads = create_backend_app("s3"), threading.Lock(), []
