@@ -205,6 +205,7 @@ def test_conditions(api, user):
 
 @pytest.mark.parametrize("condition, parameters", [
     ({"StringEquals": {"rds:DatabaseEngine": "aurora-postgresql"}}, {"Engine": "Aurora-PostgreSQL"}),
+    ({"Bool": {"rds:ManageMasterUserPassword": False}}, {"Engine": "aurora-postgresql"}),
     ({"Null": {"aws:RequestTag/team": "true"}}, {
         "Engine": "aurora-postgresql",
         "TagSpecifications": [{"ResourceType": "cluster-auto-backup", "Tags": [{"Key": "team", "Value": "web"}]}]}),

@@ -90,6 +90,8 @@ struct Authorization: Sendable {
             let flag = input.boolean(parameter).map { "\($0)" }
             if let value = input.string(parameter) ?? flag { context[key] = [value] }
         }
+        // Choosing a password opts out of a managed one, even without the flag.
+        if input.nonEmpty("MasterUserPassword") != nil { context["rds:managemasteruserpassword"] = ["false"] }
         // RDS accepts an engine's name in any case.
         context["rds:databaseengine"] = input.string("Engine").map { [$0.lowercased()] }
         let encryption = input.texts("EncryptionContext")
