@@ -184,6 +184,19 @@ def test_security_groups(api, user):
         ("CreateSecurityGroup", None)]
 
 
+def test_a_denial_by_the_tag_key_of_a_service(api, user):
+    secrets, iam, name, tags = api.client("secretsmanager"), api.client("iam"), api.name(), [{"Key": "a", "Value": "b"}]
+    secrets.create_secret(Name=name, SecretString="s", Tags=tags)
+    iam.create_user(UserName=name, Tags=tags)
+    one = user(statement("Allow", "*"), *[
+        statement("Deny", "*", condition={"StringEquals": {f"{service}:ResourceTag/a": "b"}})
+        for service in ("secretsmanager", "iam")])
+    one.refusal(one.client("secretsmanager").get_secret_value, SecretId=name)
+    one.refusal(one.client("iam").create_access_key, UserName=name)
+    secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
+    iam.delete_user(UserName=name)
+
+
 def test_conditions(api, user):
     team = {"StringEquals": {"aws:RequestTag/team": "${aws:username}"}, "IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
     one = user(

@@ -25,11 +25,11 @@ struct CallResource: Sendable {
         self.init(arn: arn, tags: Dictionary(tags.map { ($0.key, $0.value) }) { $1 })
     }
 
-    /// The resource's condition key values. RDS and EC2 expose tags under a second key, such as `rds:db-tag/KEY`.
+    /// The resource's condition key values. Each tag also has a key of its service, such as `rds:db-tag/KEY`.
     var context: [String: [String]] {
         let parts = arn.split(separator: ":", omittingEmptySubsequences: false)
-        let isEC2 = parts.count > 2 && parts[2] == "ec2"
-        let second = isEC2 ? "ec2:resourcetag/" : "rds:\(parts.dropFirst(5).first ?? "")-tag/"
+        let service = parts.dropFirst(2).first ?? ""
+        let second = service == "rds" ? "rds:\(parts.dropFirst(5).first ?? "")-tag/" : "\(service):resourcetag/"
         var context = facts
         for (key, value) in tags {
             for prefix in ["aws:resourcetag/", second] { context[prefix + key.lowercased(), default: []].append(value) }
