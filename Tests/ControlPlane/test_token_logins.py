@@ -93,6 +93,13 @@ def test_sessions_older_than_a_given_time_can_be_revoked(api):
                 assume().describe_db_clusters()
 
 
+def test_sessions_count_as_having_no_mfa(api):
+    denial = statement("Deny", "*", condition={"Bool": {"aws:MultiFactorAuthPresent": "false"}})
+    with role(api, statement("Allow", "rds:*"), denial) as assume:
+        with pytest.raises(ClientError, match="explicit deny"):
+            assume().describe_db_clusters()
+
+
 def test_users_of_postgresql(api, postgres, tmp_path):
     rds, cluster = api.rds, api.cluster(postgres)
     writer, instance = cluster["Endpoint"], api.instance(f"{postgres}-1")["Endpoint"]["Address"]

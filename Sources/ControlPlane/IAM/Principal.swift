@@ -80,6 +80,8 @@ package struct Principal: Sendable {
             context["aws:username"] = identity.map { [$0.name] }
         }
         context["aws:tokenissuetime"] = issued.map { [$0.iso8601] }
+        // There is no MFA. As on AWS, only temporary keys have this condition key.
+        if isTemporary { context["aws:multifactorauthpresent"] = ["false"] }
         for tag in identity?.tags ?? [] { context["aws:principaltag/\(tag.key.lowercased())"] = [tag.value] }
         return context
     }
