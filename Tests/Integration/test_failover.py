@@ -119,7 +119,7 @@ def test_a_reader_is_added_under_load_and_removed(region, capsys):
 def test_a_writer_whose_reader_is_half_removed_is_not_removed(make_region):
     region = make_region(arguments=["--no-api"])
     region.up("--readers", 1)
-    # What an interrupted `instance remove` leaves.
+    # What `instance remove` does first.
     assert region.perform("ensureInstance", cluster="demo", instance="demo-2", isRunning=False)
     region.wait("the reader has stopped", lambda status: region.cluster(status)["readers"][0]["state"] == "stopped")
     refusal = region.command("instance", "remove", "demo-1", check=False)
@@ -128,6 +128,24 @@ def test_a_writer_whose_reader_is_half_removed_is_not_removed(make_region):
     for name in "demo-1", "demo-2":
         region.command("instance", "remove", name)
     assert wait_all(region, 1)["writer"]["id"] == "demo-3"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_an_interrupted_removal_finishes_by_itself(make_region, tmp_path, layout):
+    region = make_region(layout=layout, arguments=["--no-api"])
+    crash = tmp_path / "crash"
+    environment = {"BOREALIS_SUPERVISOR_CRASH": str(crash)}
+    region.up("--readers", 1, environment=environment)
+    wait_all(region, 2)
+    assert region.perform("ensureInstance", cluster="demo", instance="resting", isRunning=False)
+    crash.write_text("instance-stopping")
+    region.command("instance", "remove", "demo-2", check=False)
+    until("the supervisor has exited", lambda: region.supervisor() is None)
+    region.up(check=False)
+    status = region.wait("the reader is gone", lambda status: "demo-2" not in region.cluster(status)["instances"])
+    assert region.cluster(status)["instances"] == ["demo-1", "resting"]
+    assert not (region.directory / "instances/demo-2").exists()
 
 
 @pytest.mark.long

@@ -140,6 +140,8 @@ package struct InstanceRecord: Sendable, Equatable {
     package var instanceClass = ""
     /// Starts at 1 and is unique within the cluster.
     package var number = 1
+    /// Whether it was stopped for a removal that the supervisor may finish by itself.
+    package var isLeaving = false
     /// Its name in the API, if that is not `id`. Only `setAPIName` stores it.
     package var apiName: String?
 

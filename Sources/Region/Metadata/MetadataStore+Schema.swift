@@ -110,5 +110,6 @@ extension MetadataStore {
         "unsaved volumes": "ALTER TABLE volume ADD COLUMN unsavedOf TEXT REFERENCES cluster (id) ON DELETE SET NULL",
         "API names": "ALTER TABLE cluster ADD COLUMN apiName TEXT",
         "API names of instances": "ALTER TABLE instance ADD COLUMN apiName TEXT",
+        "leaving instances": "ALTER TABLE instance ADD COLUMN isLeaving INTEGER NOT NULL DEFAULT 0",
     ]
 }

@@ -344,7 +344,7 @@ package final class MetadataStore: Sendable {
                     settings: try Self.document(row["settings"] as String), host: row["host"], port: row["port"],
                     zone: row["zone"],
                     tier: row["tier"], memoryBytes: row["memoryBytes"], instanceClass: row["class"],
-                    number: row["number"], apiName: row["apiName"] as String?)
+                    number: row["number"], isLeaving: row["isLeaving"], apiName: row["apiName"] as String?)
             }
         }
     }
@@ -476,16 +476,18 @@ package final class MetadataStore: Sendable {
         try db.execute(
             sql: """
                 INSERT INTO instance (
-                    id, cluster, isRunning, generation, settings, host, port, zone, tier, memoryBytes, class, number)
-                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+                    id, cluster, isRunning, generation, settings, host, port, zone, tier, memoryBytes, class, number,
+                    isLeaving)
+                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
                 ON CONFLICT (id) DO UPDATE SET isRunning = excluded.isRunning, generation = excluded.generation,
                     settings = excluded.settings, host = excluded.host, port = excluded.port, zone = excluded.zone,
-                    tier = excluded.tier, memoryBytes = excluded.memoryBytes, class = excluded.class
+                    tier = excluded.tier, memoryBytes = excluded.memoryBytes, class = excluded.class,
+                    isLeaving = excluded.isLeaving
                 """,
             arguments: [
                 instance.id, instance.cluster, instance.isRunning, instance.generation, settings, instance.host,
                 instance.port, instance.zone, instance.tier, instance.memoryBytes, instance.instanceClass,
-                instance.number,
+                instance.number, instance.isLeaving,
             ])
         // If the cluster has no writer yet, this instance becomes the writer.
         try db.execute(

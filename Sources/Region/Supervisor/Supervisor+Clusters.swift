@@ -4,6 +4,7 @@ internal import Backup
 internal import Endpoints
 internal import Engines
 internal import Foundation
+internal import Glibc
 internal import Keyring
 internal import Logging
 internal import StorageNode
@@ -223,6 +224,7 @@ extension Supervisor {
             throw RegionError("\(id) is an instance of \(record.cluster)", remedy: "choose another name")
         }
         record.isRunning = command.isRunning ?? true
+        if record.isRunning { record.isLeaving = false }
         record.generation = max(record.generation, command.generation ?? 0)
         record.settings = command.settings ?? record.settings
         record.tier = command.tier ?? record.tier
@@ -335,7 +337,9 @@ extension Supervisor {
     /// - Parameter awaitsActivity: keep the stopped instance while its spool has batches, unless its zone is down
     func removeInstance(_ id: String, awaitsActivity: Bool) throws {
         if let cluster = try clusterToFailOver(from: id) { try awaken(cluster) }
-        let stopped: InstanceRecord? = try commandLock.withLock { _ in try stopForRemoval(id) }
+        let stopped: InstanceRecord? = try commandLock.withLock { _ in
+            try stopForRemoval(id, awaitsActivity: awaitsActivity)
+        }
         guard let record = stopped, isGone(id) else { return }
         if awaitsActivity, !isDown(zone: record.zone) {
             retired.withLock { _ = $0.insert(id) }
@@ -348,16 +352,37 @@ extension Supervisor {
             logger.notice("fencing a removed writer whose machine is unreachable", metadata: ["instance": "\(id)"])
             _ = try? backups.recover(cluster.volume)
         }
+        try forgetIfGone(record)
+    }
+
+    /// Finishes the removals that nobody repeats, because the command or the last supervisor was interrupted.
+    ///
+    /// A zone that is down is left alone: a writer there would have to be fenced, and a failed disk would hold up other
+    /// commands on every attempt.
+    func watchRemovals() {
+        while !isEnding {
+            let records = (try? setup.metadata.instances()) ?? []
+            for record in records where record.isLeaving && !isDown(zone: record.zone) {
+                do { try forgetIfGone(record) } catch {
+                    logger.error(
+                        "cannot remove an instance", metadata: ["instance": "\(record.id)", "error": "\(error)"])
+                }
+            }
+            sleep(5)
+        }
+    }
+
+    private func forgetIfGone(_ record: InstanceRecord) throws {
         try commandLock.withLock { _ in
             // Another command may have started or removed it meanwhile.
-            if try setup.metadata.instance(id) == record, isGone(id) { try forget(instance: record) }
+            if try setup.metadata.instance(record.id) == record, isGone(record.id) { try forget(instance: record) }
         }
     }
 
     private func isGone(_ id: String) -> Bool { !instances().contains(where: { $0.id == id }) && hasEnded(id) }
 
     /// - Returns: the instance's new record; nil if there is no such instance
-    private func stopForRemoval(_ id: String) throws -> InstanceRecord? {
+    private func stopForRemoval(_ id: String, awaitsActivity: Bool) throws -> InstanceRecord? {
         guard let record = try setup.metadata.instance(id) else { return nil }
         if let cluster = try clusterToFailOver(from: id) {
             var command = ClusterCommand(.failover, cluster: cluster)
@@ -366,6 +391,7 @@ extension Supervisor {
         }
         var stopped = record
         stopped.isRunning = false
+        if record.isRunning { stopped.isLeaving = !awaitsActivity }
         // The command may be repeated for minutes, and each save sends the metadata to every machine.
         if record.isRunning || outdated.contains(record.cluster) {
             try setup.metadata.save(stopped)

@@ -236,6 +236,7 @@ package final class Supervisor: Sendable {
         startThread("network") { [setup] in setup.announceNetwork() }
         startThread("clusters") { [self] in watchClusters() }
         startThread("creation") { [self] in watchCreation() }
+        startThread("removals") { [self] in watchRemovals() }
         startThread("nodes") { [self] in watchNodes() }
         startThread("volumes") { [self] in watchVolumes() }
         startThread("backups") { [self] in watchBackups() }

@@ -136,7 +136,7 @@ extension Instance {
                     "\(id) is the only instance of \(cluster.id)",
                     remedy: "add another one first; `aws rds delete-db-instance` and `delete-db-cluster` remove both")
             }
-            // An interrupted removal leaves a reader stopped, and that cannot take over.
+            // A reader that is being removed cannot take over.
             if cluster.writer?.id == id, cluster.readers.allSatisfy({ $0.state == .stopped || $0.state == .stopping }) {
                 throw RegionError(
                     "\(id) is the only running instance of \(cluster.id)", remedy: "add another one first")
