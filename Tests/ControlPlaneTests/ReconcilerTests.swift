@@ -220,6 +220,21 @@ import Testing
         #expect(events("0069").count == 1 && fixture.keeper.state.clusters["c"]?.failoverWish == nil)
     }
 
+    @Test(.mustEnd) func `the deletion of a writer waits for a write quorum`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        await plane.setQuorum(isLost: true)
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
+        // Instances take their steps oldest first, so the writer has had one when this one is available.
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("k", "c"))
+        try await fixture.reconcile(plane) {
+            $0.instances["k"]?.status == .available || $0.clusters["c"]?.failoverWish != nil
+        }
+        #expect(fixture.keeper.state.clusters["c"]?.status == .available)
+        await plane.setQuorum(isLost: false)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .failingOver }
+    }
+
     @Test(.mustEnd) func `a failing step is retried with backoff`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")

@@ -15,6 +15,7 @@ actor ScriptedPlane: DataPlane {
     private var removals: [String: Int] = [:]
     private var instances: [InstanceSpec] = []
     private var failovers: [String: ObservedCluster.Failover] = [:]
+    private var isQuorumLost = false
     private var refusesFailovers = false
     /// The number of refused failovers.
     private(set) var refusals = 0
@@ -321,7 +322,8 @@ actor ScriptedPlane: DataPlane {
     func promotionTier(of instance: String) -> Int? { instances.first { $0.id == instance }?.promotionTier }
     func setPassword(_ password: String, of cluster: String) async throws { passwords[cluster] = password }
 
-    func quorumObstacle() async -> String? { nil }
+    func setQuorum(isLost: Bool) { isQuorumLost = isLost }
+    func quorumObstacle() async -> String? { isQuorumLost ? "there is no write quorum" : nil }
 
     func failover(cluster: String, to target: String?, reason: String) async throws {
         guard refusesFailovers else { return }

@@ -427,7 +427,8 @@ def test_commands_that_need_a_write_quorum_are_refused_without_one(make_region):
     def last_line(command):
         return region.command(*command.split(), check=False, timeout=100).stderr.splitlines()[-1]
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        lines = list(pool.map(last_line, ["failover", "clone twin", "volume detach-cache", "backtrack --to 1s"]))
+        lines = list(pool.map(
+            last_line, ["failover", "clone twin", "volume detach-cache", "backtrack --to 1s", "instance remove demo-1"]))
     for line in lines + [last_line("upgrade --to 99")]:
         assert line.startswith("borealis: error: ") and says in line, line
     region.heal()

@@ -130,6 +130,8 @@ extension Reconciler {
             let heir = heirs.filter({ found.serves($0.planeID) })
                 .min(by: { $0.isPromoted(before: $1, in: cluster) })
         else { return }
+        // The data plane would refuse, and hold up the pass each time while it waits for the nodes.
+        guard await plane.quorumObstacle() == nil else { return }
         let request = ClusterRecord.FailoverRequest(
             target: heir.planeID, after: found.failover?.number ?? 0, asked: .now)
         try await settle(cluster, .failingOver, nil) { $0.failoverWish = request }

@@ -335,8 +335,11 @@ extension Supervisor {
     /// storage nodes.
     ///
     /// - Parameter awaitsActivity: keep the stopped instance while its spool has batches, unless its zone is down
-    func removeInstance(_ id: String, awaitsActivity: Bool) throws {
-        if let cluster = try clusterToFailOver(from: id) { try awaken(cluster) }
+    func removeInstance(_ id: String, awaitsActivity: Bool, emit: (AdminReply) -> Bool) throws {
+        if let cluster = try clusterToFailOver(from: id) {
+            try checkWriteQuorum(emit: emit)
+            try awaken(cluster)
+        }
         let stopped: InstanceRecord? = try commandLock.withLock { _ in
             try stopForRemoval(id, awaitsActivity: awaitsActivity)
         }

@@ -84,7 +84,7 @@ extension Supervisor {
         case .backtrack: reply.backtrack = try goBack(command, emit: emit)
         case .upgrade: try upgrade(command, emit: emit)
         case .removeInstance:
-            try removeInstance(named(command.instance), awaitsActivity: command.awaitsActivity == true)
+            try removeInstance(named(command.instance), awaitsActivity: command.awaitsActivity == true, emit: emit)
         case .describeSource: reply.source = try globalSource(of: named(command.cluster))
         default:
             let content = try prepare(command, emit: emit)
