@@ -102,10 +102,11 @@ static bool is_absent(const struct piece *piece, size_t at) {
     return piece->absent >> ((uint64_t)piece->offset + at) % BX_WRITE_MAX / BX_BLOCK & 1;
 }
 
-// Restores the old content after a failed write. False if the local file no longer matches the volume.
+// Undoes a failed write, which the engine may repeat. False if the local file no longer matches the volume.
 static bool restore(const struct piece *piece, size_t done) {
     int error = errno;
-    const size_t before = done < piece->old ? done : piece->old;
+    // A mount has not read the old content, so it gets only its size and offset back.
+    const size_t before = !bx_shipping() ? 0 : done < piece->old ? done : piece->old;
     bool well = true;
     // An append has no old content, so the offsets are honoured.
     for (size_t at = 0, end; at < before && well; at = end) {
@@ -189,12 +190,16 @@ static bool write_piece(struct piece *piece) {
         return false;
     }
     if (complete_edges(piece) != 0) return false;
-    if (BX_UNLIKELY(!bx_shipping())) return store(piece) == piece->length;
+    const off_t inside = piece->old_end - piece->offset;
+    piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
+    if (BX_UNLIKELY(!bx_shipping())) {
+        const size_t done = store(piece);
+        if (done < piece->length) restore(piece, done);
+        return done == piece->length;
+    }
 
     find_absent(piece);
     char *old = piece->buffers->old;
-    const off_t inside = piece->old_end - piece->offset;
-    piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
     const bool readable = piece->old == 0 || bx_real.pread(piece->fd, old, piece->old, piece->offset) == (ssize_t)piece->old;
     if (BX_UNLIKELY(!readable)) {
         // A bad sector, or write-only and not ours to reopen: everything counts as changed.

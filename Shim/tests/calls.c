@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -79,6 +80,20 @@ static void check_log(void) {
     pthread_join(thread, NULL);
     MUST(write(fd, "four", 4) == 4 && (!ships || ring->wanted < ring->tail));
     MUST(close(fd) == 0 && munmap((void *)ring, sizeof *ring) == 0);
+}
+
+// A write that fails halfway can be repeated, as MariaDB does once a full disk has room again.
+static void check_repeated_write(int flags) {
+    struct rlimit limit;
+    const int fd = open("repeated", O_RDWR | O_CREAT | flags, 0600);
+    MUST(fd >= 0 && write(fd, page, 100) == 100 && getrlimit(RLIMIT_FSIZE, &limit) == 0);
+    MUST(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && setrlimit(RLIMIT_FSIZE, &(struct rlimit){4096, limit.rlim_max}) == 0);
+    const ssize_t n = write(fd, page + 100, sizeof page - 100);
+    MUST(setrlimit(RLIMIT_FSIZE, &limit) == 0 && n < 0 && errno == EFBIG);
+    MUST(write(fd, page + 100, sizeof page - 100) == sizeof page - 100);
+    char back[2 * sizeof page];
+    MUST(pread(fd, back, sizeof back, 0) == sizeof page && memcmp(back, page, sizeof page) == 0);
+    MUST(close(fd) == 0 && unlink("repeated") == 0);
 }
 
 // Copies through libc's standard streams when they refer to volume files, by inheritance or dup2.
@@ -197,6 +212,8 @@ int main(int count, char **arguments) {
     FAILS(pwrite(fd, "far", 3, 1ll << 45) < 0, EFBIG);
     MUST(fsync(fd) == 0 && fdatasync(fd) == 0 && syncfs(fd) == 0 && sync_file_range(fd, 0, 0, 2) == 0);
 
+    check_repeated_write(0);
+    check_repeated_write(O_APPEND);
     check_log();
     check_requests();
     check_clients();
