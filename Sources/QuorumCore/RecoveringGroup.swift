@@ -69,7 +69,7 @@ struct RecoveringGroup: Sendable {
         let had = reports.filter { _, report in
             report.lost.contains { fits($0) && !newest.annuls(epoch: $0.epoch, end: $0.end) }
         }.map(\.node)
-        guard !had.isEmpty, let old = tenure?.membership.sets.first else { return false }
+        guard rules.waitForLostParts, !had.isEmpty, let old = tenure?.membership.sets.first else { return false }
         let possible = old.filter { had.contains($0) || report(of: $0) == nil }
         return possible.count >= rules.writeQuorum
     }

@@ -16,6 +16,8 @@ public struct SafetyRules: Hashable, Sendable {
     public var truncateOnTakeover = true
     /// A takeover brings all that it found durable onto a write quorum before it writes its truncation anywhere.
     public var repairBeforeTruncation = true
+    /// A takeover waits for a part that some nodes have lost, if it may have been on a write quorum.
+    public var waitForLostParts = true
     /// A new writer starts above everything that an older one can have assigned.
     public var jumpOverAllocations = true
     /// A segment takes a gossiped tenure only if its promise allows the tenure's epoch.
@@ -45,6 +47,6 @@ public struct SafetyRules: Hashable, Sendable {
         ("tenureHonoursPromise", \.tenureHonoursPromise), ("vdlNeedsTenure", \.vdlNeedsTenure),
         ("fenceRepairs", \.fenceRepairs), ("bothSetsDuringChange", \.bothSetsDuringChange),
         ("catchUpBeforeFinish", \.catchUpBeforeFinish), ("forgetfulNodesStayOut", \.forgetfulNodesStayOut),
-        ("tenureBeforeJournaledVDL", \.tenureBeforeJournaledVDL),
+        ("tenureBeforeJournaledVDL", \.tenureBeforeJournaledVDL), ("waitForLostParts", \.waitForLostParts),
     ]
 }

@@ -319,37 +319,4 @@ extension Simulation {
         groupsWanted += 1
         if random.chance(1, in: 2) { crashZone() }
     }
-
-    // MARK: - Beyond the promise
-
-    var needsBreak: Bool { options.beyondPromise && !isBroken }
-
-    /// Destroys more copies than a quorum survives, and the writer with them.
-    private func breakPromise() {
-        isBroken = true
-        brokenAt = now
-        note("the promise is broken")
-        if random.chance(1, in: 2) {
-            // Half of a group's segments and one more.
-            let members = memberships(of: .namespace).first ?? []
-            for node in members.prefix(random.pick(3...4)) { if let index = index(of: node) { destroy(index) } }
-        } else {
-            // Corrupt the newest history on many nodes.
-            guard let last = oracle.parts.first?.last?.header.end else { return }
-            for node in nodes {
-                for segment in node.segments.compactMap({ $0 }) {
-                    for place in segment.journal.indices.prefix(segment.flushed) {
-                        guard case .batch(let header, _) = segment.journal[place].record,
-                            header.end.advanced(by: 1500) > last,
-                            header.end <= segment.machine.knownVDL, random.chance(4, in: 5)
-                        else { continue }
-                        spoil(segment, at: place)
-                    }
-                }
-            }
-            for index in nodes.indices { crash(index, for: random.pick(1000...20000)) }
-        }
-        if let wanted { drivers[wanted].isStopped = true }
-        respawn()
-    }
 }

@@ -65,16 +65,19 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("stopAtHoles", "off"), ("repairBeforeTruncation", "off"), ("jumpOverAllocations", "off"),
         ("vdlNeedsTenure", "off"), ("cutBelowVDL", "off"), ("collectionHonoursPins", "off"),
         ("discardOvertakenSteps", "off"), ("refuseLatePins", "off"), ("graceAfterRestart", "off"),
-        ("readNeedsSCL", "off"), ("tenureBeforeJournaledVDL", "off"),
+        ("readNeedsSCL", "off"), ("tenureBeforeJournaledVDL", "off"), ("waitForLostParts", "off"),
     ])
     func `disabling a safety rule causes a detected violation`(rule: String, value: String) async {
         // Without one of these rules, only about one seed in a thousand fails, so the search starts at a known one.
         let known: [String: UInt64] = ["repairBeforeTruncation": 217, "tenureBeforeJournaledVDL": 1278]
         let seeds = known[rule].map { $0...6000 } ?? 1...500
         var (next, isUnsafe) = (seeds.lowerBound, false)
+        var options = options(rule, value)
+        // Within the failure model, a takeover always hears of a good copy.
+        options.beyondPromise = rule == "waitForLostParts"
         // The runner also stops at a stall, which proves nothing.
         while !isUnsafe, next <= seeds.upperBound {
-            let summary = await SeedRunner.run(next...seeds.upperBound, options: options(rule, value))
+            let summary = await SeedRunner.run(next...seeds.upperBound, options: options)
             isUnsafe = summary.failures.contains { !$0.isStalled }
             next += UInt64(summary.seeds)
         }
