@@ -144,6 +144,34 @@ def test_replayed_strings_keep_their_meaning(maria):
     assert maria.no_pins()
 
 
+@pytest.mark.parametrize("charset, character", [("sjis", "表"), ("gbk", "乗"), ("big5", "功")])
+def test_the_second_byte_of_a_character_is_not_a_backslash(maria, charset, character):
+    assert character.encode(charset).endswith(b"\\")
+    with maria.connect(charset=charset) as c:
+        assert one(c, f"SELECT '{character}', '; SET @admin = 1; '") == character
+        churn(maria)
+        assert one(c, "SELECT @admin") is None
+        run(c, f"DO '{character}', GET_LOCK('hidden', 0), ''")
+        assert maria.reasons() == ["advisory lock"]
+        run(c, "DO RELEASE_LOCK('hidden')")
+        assert maria.no_pins()
+
+
+@reads_state_back
+def test_the_variables_of_get_diagnostics_follow_the_client(maria):
+    with maria.connect() as c, maria.connect() as other:
+        with pytest.raises(pymysql.err.ProgrammingError):
+            run(c, "SELECT * FROM nonesuch")
+        run(c, "GET DIAGNOSTICS CONDITION 1 @code = MYSQL_ERRNO")
+        assert maria.none_borrowed()
+        # The other client takes the backend and keeps it.
+        run(other, "BEGIN")
+        assert one(other, "SELECT @code") is None
+        assert one(c, "SELECT @code") == 1146
+        other.commit()
+        assert maria.no_pins()
+
+
 @pytest.mark.parametrize("text, result", [
     pytest.param('SELECT "é"', "é", marks=mariadb_only), ('SELECT GET_LOCK("prepared", 0)', 1)])
 def test_a_prepared_statement_that_cannot_move_pins(maria, text, result):
@@ -355,6 +383,17 @@ def test_a_session_with_too_many_lock_names_stays_pinned(maria):
         for number in range(100):
             run(c, f"DO GET_LOCK('job-{number}', 0)", f"DO RELEASE_LOCK('job-{number}')")
         run(c, "DO GET_LOCK('last', 0)", "DO RELEASE_LOCK('leader')")
+        assert maria.reasons() == ["advisory lock"]
+        run(c, "DO RELEASE_ALL_LOCKS()")
+        assert maria.no_pins()
+
+
+@pytest.mark.parametrize("name", [b"CONCAT('caf', 'e')", b"'caf\xe9'"], ids=["computed", "latin1"])
+def test_a_lock_whose_name_is_not_known_keeps_its_pin(maria, name):
+    with maria.connect(charset="latin1") as c:
+        run(c, b"DO GET_LOCK('known', 0), GET_LOCK(%b, 0)" % name, "DO RELEASE_LOCK('known')")
+        churn(maria)
+        assert one(c, b"SELECT IS_USED_LOCK(%b) = CONNECTION_ID()" % name) == 1
         assert maria.reasons() == ["advisory lock"]
         run(c, "DO RELEASE_ALL_LOCKS()")
         assert maria.no_pins()

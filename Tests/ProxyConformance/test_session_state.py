@@ -298,6 +298,17 @@ def test_pins_are_shown_and_released(cluster):
     assert cluster.no_pins()
 
 
+@pytest.mark.parametrize("conforming, reasons", [("on", []), ("off", ["advisory lock"])])
+def test_quotes_follow_standard_conforming_strings(cluster, conforming, reasons):
+    with cluster.connect() as c:
+        c.execute(f"SET standard_conforming_strings = {conforming}")
+        churn(cluster)
+        c.execute(r"SELECT 'a\', ', pg_advisory_lock(1) --'")
+        assert [p["reason"] for p in cluster.pins()] == reasons
+        assert c.execute("SELECT pg_advisory_unlock(1)").fetchone()[0] == bool(reasons)
+        assert cluster.no_pins()
+
+
 def test_notifications_reach_a_listener(cluster):
     listener, sender = cluster.connect(), cluster.connect()
     listener.execute("LISTEN news")
