@@ -89,6 +89,7 @@ import Testing
         ("BINLOG 'AAAA'", .processState), ("SET RESOURCE GROUP batch", .processState),
         ("SET SESSION AUTHORIZATION bob", .processState), ("PREPARE s FROM 'CALL p()'", .processState),
         ("PREPARE s FROM 'SET TRANSACTION READ ONLY'", .processState),
+        ("EXECUTE IMMEDIATE '/*!80000 SET NAMES latin1 */'", .processState),
     ])
     func `statements that pin the session are detected`(text: String, pins: PinReasons) {
         #expect(effects(text).pins == pins)
@@ -114,6 +115,8 @@ import Testing
         #expect(framed("SET autocommit = 0").shortcut == nil)
         #expect(framed("DROP TEMPORARY TABLE t").changes.isEmpty)
         #expect(framed("DO RELEASE_ALL_LOCKS()").changes.isEmpty)
+        #expect(!framed("UNLOCK TABLES").flags.contains(.unlocksTables))
+        #expect(framed("SET @@max_statement_time = 0").pins.isEmpty)
     }
 
     @Test func `quotes follow sql_mode`() {

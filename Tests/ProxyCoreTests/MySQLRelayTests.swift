@@ -125,11 +125,9 @@ import Testing
         #expect(relay.client.settings.content.variables.isEmpty)
     }
 
-    @Test func `strings in GBK are not taken for statements`() throws {
+    @Test func `SET NAMES applies to the rest of its text`() throws {
         let relay = MySQLRelay()
-        try relay.say(.query, "SET NAMES gbk")
-        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
-        let text = #"INSERT INTO t VALUES ('%\', '; SET @admin = 1; ')"#
+        let text = #"SET NAMES gbk; INSERT INTO t VALUES ('%\', '; SET @admin = 1; ')"#
         let bytes: [UInt8] = text.utf8.map { $0 == UInt8(ascii: "%") ? 0xe5 : $0 }
         try relay.say(.query) { $0.writeBytes(bytes) }
         try relay.answer(MySQLReply.packets([MySQLReply.ok()]))

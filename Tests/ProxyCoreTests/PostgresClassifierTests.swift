@@ -41,6 +41,7 @@ import Testing
     @Test(arguments: [
         "SET timezone = 'UTC'", "SET LOCAL search_path = a", "SET LOCAL TIME ZONE 'UTC'", "RESET ROLE", "DISCARD ALL",
         "CALL p()", "DO 'BEGIN END'", "SELECT set_config('TimeZone', 'UTC', true)", "SELECT set_config($1, 'a', true)",
+        "UPDATE ONLY pg_settings SET setting = 'a'",
         "UPDATE pg_catalog.pg_settings SET setting = 'a'", #"UPDATE "pg_settings" SET setting = 'a'"#,
     ])
     func `statements that can affect later parsing are flagged`(text: String) {

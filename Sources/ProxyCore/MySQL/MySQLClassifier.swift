@@ -373,7 +373,10 @@ public struct MySQLClassifier: Sendable {
             effects.flags.insert(.setsRole)
             return nil
         }
-        text.scanQuoted { inner in _ = statements(&inner, &effects) }
+        text.scanQuoted { inner in
+            _ = statements(&inner, &effects)
+            if inner.hasConditionalComment { effects.isConditional = true }
+        }
         effects.shortcut = nil
         return text.index
     }
@@ -597,6 +600,8 @@ extension MySQLClassifier {
             if more || token == .end || token == .symbol(UInt8(ascii: ";")) {
                 effects.changes.append(.names(text))
                 effects.setsNames = true
+                // The server parses the next statement only after it has run this one.
+                if !more { scanner.mode.doubleByteSet = MySQLScanner.DoubleByteSet(namedIn: text) }
                 return more
             }
             text += " " + scanner.string(scanner.token)

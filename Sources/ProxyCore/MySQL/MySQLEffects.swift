@@ -94,7 +94,7 @@ public struct MySQLEffects: Sendable, Equatable {
     public var shortcut: Shortcut?
     /// The text has several statements, so an error does not show which of `changes` happened.
     var isScript = false
-    /// The text has a compound statement, parts of which may not run even if it succeeds.
+    /// Parts of the text, such as those of a compound statement, may not run even if it succeeds.
     var isConditional = false
     var setsNames = false
     /// The variables of SET STATEMENT. The server reports their temporary values as if they were the session's.
@@ -119,8 +119,15 @@ public struct MySQLEffects: Sendable, Equatable {
     /// Makes the effects hold whichever statements the server has skipped.
     mutating func doubtChanges() {
         shortcut = nil
-        if changes.contains(where: \.needsCertainty) { pins.insert(.processState) }
-        for case .userVariable in changes { flags.insert(.returnsVariables) }
+        flags.subtract([.unlocksTables, .endsXA])
+        for change in changes {
+            switch change {
+            case .userVariable: flags.insert(.returnsVariables)
+            // The value is read back anyway.
+            case .unreported: break
+            default: if change.needsCertainty { pins.insert(.processState) }
+            }
+        }
         changes.removeAll { change in
             if case .drop = change { return true }
             return change == .unlockAll

@@ -29,6 +29,13 @@ public struct MySQLScanner: ScannedText {
     enum DoubleByteSet: String, CaseIterable, Sendable {
         case big5, cp932, gb18030, gbk, sjis
 
+        /// The one that a variable's value or a SET NAMES statement mentions.
+        init?(namedIn text: String) {
+            let text = text.lowercased()
+            guard let found = Self.allCases.first(where: { text.contains($0.rawValue) }) else { return nil }
+            self = found
+        }
+
         func isLead(_ byte: UInt8) -> Bool {
             switch self {
             case .big5: byte >= 0xa1 && byte <= 0xf9
@@ -48,7 +55,7 @@ public struct MySQLScanner: ScannedText {
     }
 
     public let text: UnsafeRawBufferPointer
-    private let mode: Mode
+    var mode: Mode
     private var inExecutableComment = false
     /// An executable comment has been passed that some servers skip.
     private(set) var hasConditionalComment = false

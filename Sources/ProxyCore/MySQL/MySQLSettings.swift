@@ -56,10 +56,10 @@ public final class MySQLSettings: Sendable, Equatable {
     public init(_ content: Content) {
         self.content = content
         digest = content.hashValue
-        let names = (content.variables["character_set_client"] ?? content.names ?? "").lowercased()
         var mode = MySQLScanner.Mode()
         mode.ansiQuotes = content.variables["sql_mode"]?.contains("ANSI_QUOTES") == true
-        mode.doubleByteSet = MySQLScanner.DoubleByteSet.allCases.first { names.contains($0.rawValue) }
+        mode.doubleByteSet = MySQLScanner.DoubleByteSet(
+            namedIn: content.variables["character_set_client"] ?? content.names ?? "")
         self.mode = mode
     }
 

@@ -124,8 +124,10 @@ public struct PostgresClassifier {
             let quote = probe.next() == .quotedName && probe.index - probe.tokenStart >= 2 ? 1 : 0
             return probe.spells((probe.tokenStart + quote)..<(probe.index - quote), word)
         }
+        if !nextIs("only") { probe = scanner }
+        let table = probe
         if nextIs("pg_settings") { return true }
-        probe = scanner
+        probe = table
         return nextIs("pg_catalog") && nextIs(".") && nextIs("pg_settings")
     }
 
