@@ -12,7 +12,7 @@ import Testing
     private static func status(
         _ part: RoleConfiguration.Part, _ phase: InstanceStatus.Phase = .available, lost: String? = nil,
         failing: Int? = nil, sinceFailure: Int? = nil, silent: Int? = 100, answering: Int? = nil,
-        answeringFor: Int = 60_000, waits: Bool = false, still: Int? = nil
+        answeringFor: Int = 60_000, probed: Int? = nil, waits: Bool = false, still: Int? = nil
     ) -> InstanceStatus {
         var watch: [String: Any] = ["commitsWait": waits]
         watch["lost"] = lost
@@ -21,6 +21,7 @@ import Testing
         watch["silentMilliseconds"] = silent
         watch["answeringNodes"] = answering
         watch["answeringMilliseconds"] = answering.map { _ in answeringFor }
+        watch["probedMilliseconds"] = probed
         watch["stillMilliseconds"] = still
         let object: [String: Any] = [
             "id": "i", "cluster": "c", "phase": phase.rawValue, "url": "", "restarts": 0, "created": true,
@@ -35,12 +36,13 @@ import Testing
 
     private static func reader(
         _ id: String, zone: String = "b", tier: Int = 1, memory: Int = 0, ago: Int = 100, answering: Int? = 6,
-        answeringFor: Int = 60_000, phase: InstanceStatus.Phase = .available
+        answeringFor: Int = 60_000, probed: Int? = nil, phase: InstanceStatus.Phase = .available
     ) -> Member {
         Member(
             id: id, zone: zone, tier: tier, memoryBytes: memory,
             sight: .seen(
-                status(.reader, phase, answering: answering, answeringFor: answeringFor), agoMilliseconds: ago))
+                status(.reader, phase, answering: answering, answeringFor: answeringFor, probed: probed),
+                agoMilliseconds: ago))
     }
 
     private static func writer(_ sight: Policy.Sight) -> Member {
@@ -263,6 +265,15 @@ import Testing
             Self.status(.writer, silent: 6000, answering: 0, waits: true), agoMilliseconds: 100)
         #expect(Self.loss(cut) != nil)
         #expect(Self.loss(cut, [Self.reader("r", answering: 3)]) == nil)
+    }
+
+    @Test func `a reader's count from before the writer's trouble is no evidence`() {
+        func cut(silent: Int) -> Policy.Sight {
+            .seen(Self.status(.writer, silent: silent, answering: 3, waits: true), agoMilliseconds: 100)
+        }
+        #expect(Self.loss(cut(silent: 5100), [Self.reader("r", probed: 4500)]) == nil)
+        #expect(Self.loss(cut(silent: 5100), [Self.reader("r", probed: 3000)]) != nil)
+        #expect(Self.loss(cut(silent: 21_000), [Self.reader("r", probed: 30_000)]) != nil)
     }
 
     @Test func `storage that is slow or down for all instances causes no failover`() {

@@ -87,6 +87,8 @@ package struct WatchFacts: Codable, Sendable, Equatable {
     package var answeringNodes: Int?
     /// How long `answeringNodes` has stayed on the same side of the write quorum.
     package var answeringMilliseconds: Int?
+    /// Time since that probe began.
+    package var probedMilliseconds: Int?
     /// Whether commits wait for storage nodes.
     package var commitsWait = false
     /// Writer: time since the volume's log last advanced. Nil unless available.

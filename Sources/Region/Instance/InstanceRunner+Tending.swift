@@ -95,8 +95,9 @@ extension InstanceRunner {
     /// - Parameter isOver: opened once the count is no longer needed
     func countAnsweringNodes(within milliseconds: Int = 1500, unless isOver: Latch? = nil) {
         guard let driver else { return }
+        let asked = ContinuousClock.now
         let count = driver.countAnsweringNodes(milliseconds: milliseconds)
-        state.withLock { if isOver?.wait(.zero) != true { $0.tending.reached(count) } }
+        state.withLock { if isOver?.wait(.zero) != true { $0.tending.reached(count, asked: asked) } }
         onChange()
     }
 
@@ -415,6 +416,7 @@ extension InstanceRunner {
             silentMilliseconds: silent.map { Int($0 / .milliseconds(1)) },
             answeringNodes: state.tending.answering?.nodes,
             answeringMilliseconds: answeringFor.map { Int($0 / .milliseconds(1)) },
+            probedMilliseconds: state.tending.answering.map { Int($0.asked.duration(to: .now) / .milliseconds(1)) },
             commitsWait: isSilent && facts?.waiting != nil,
             stillMilliseconds: facts.map { Int(stillness($0.vdl) / .milliseconds(1)) },
             deafMilliseconds: deafSince.map { Int($0.duration(to: .now) / .milliseconds(1)) },

@@ -34,8 +34,9 @@ struct Tending {
     /// Reader: whether its read point is being moved.
     var isMoving = false
     var files = ReplayedFiles()
-    /// How many storage nodes responded, and when that number last crossed the write quorum in either direction.
-    var answering: (nodes: Int, since: ContinuousClock.Instant)?
+    /// How many storage nodes responded, when they were asked, and when their number last crossed the write quorum in
+    /// either direction.
+    var answering: (nodes: Int, asked: ContinuousClock.Instant, since: ContinuousClock.Instant)?
     /// Writer: whether the volume's log is advancing, regardless of the pending commit.
     var progress: LogProgress?
     /// Whether the source, the replicas or a setting has changed since the engine was last updated.
@@ -54,10 +55,10 @@ struct Tending {
         return hasNews
     }
 
-    mutating func reached(_ nodes: Int) {
+    mutating func reached(_ nodes: Int, asked: ContinuousClock.Instant) {
         let isQuorum = nodes >= Membership.writeQuorum
         let since = answering.flatMap { ($0.nodes >= Membership.writeQuorum) == isQuorum ? $0.since : nil }
-        answering = (nodes, since ?? .now)
+        answering = (nodes, asked, since ?? .now)
     }
 
     mutating func failed() {

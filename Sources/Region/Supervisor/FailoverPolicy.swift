@@ -22,6 +22,8 @@ package struct FailoverPolicy {
     package static let verdictLimitMilliseconds = 5000
     /// A reader that lags this much more than another probably has a slow link or machine.
     package static let lagMarginMilliseconds = 5000
+    /// A writer's trouble began at most this long after its last heartbeat.
+    private static let beatMilliseconds = Int(InstanceRunner.beatInterval / .milliseconds(1))
     /// A driver that reaches fewer nodes than this while others reach enough is cut off.
     private static let quorum = Membership.writeQuorum
 
@@ -107,9 +109,12 @@ package struct FailoverPolicy {
         guard isStill || silent > Self.busyLimitMilliseconds else { return nil }
         if status.watch.commitsWait || answering < Self.quorum {
             // If no instance reaches a quorum, or the nodes are slow, another writer would stall too. When nodes
-            // return, a reader may merely be the first to notice.
+            // return, a reader may merely be the first to notice. When they go, it may not have noticed yet.
             let others = ranked + [candidate].compactMap(\.self)
-            let othersReach = others.contains { reaches($0, forMilliseconds: Self.silenceLimitMilliseconds) == true }
+            let othersReach = others.contains {
+                reaches($0, forMilliseconds: Self.silenceLimitMilliseconds) == true
+                    && (isLongSilent || Self.hasProbed($0, within: silent - Self.beatMilliseconds))
+            }
             guard answering < Self.quorum, othersReach else { return nil }
             return "it reaches \(answering) of 6 storage nodes, others reach more"
         }
@@ -205,5 +210,10 @@ package struct FailoverPolicy {
     private func reaches(_ member: Member, forMilliseconds least: Int = 0) -> Bool? {
         guard case .seen(let status, _) = member.sight else { return nil }
         return status.watch.answeringNodes.map { $0 >= Self.quorum && status.watch.answeringMilliseconds ?? 0 >= least }
+    }
+
+    private static func hasProbed(_ member: Member, within milliseconds: Int) -> Bool {
+        guard case .seen(let status, let ago) = member.sight else { return false }
+        return ago + (status.watch.probedMilliseconds ?? 0) < milliseconds
     }
 }
