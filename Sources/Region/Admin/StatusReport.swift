@@ -4,7 +4,6 @@ internal import Engines
 package import NetworkModel
 package import StorageNode
 package import VolumeDriver
-internal import VolumeModel
 
 /// What `borealis status --json` prints. Scripts rely on the names here; fields are added, never changed.
 ///
@@ -255,6 +254,8 @@ package struct StatusReport: Codable, Sendable {
     package var authorityExpiry: String?
     /// The clusters that do not run because of `--no-demo` or `--engine`; omitted if there are none.
     package var leftDown: [String]?
+    /// The storage nodes that are known not to work; omitted if the others are a write quorum.
+    package var nodesNeeded: [String]?
 
     /// Connection commands for local and remote clients: each cluster's endpoints, the writer's first.
     package var clientLines: [(cluster: String, lines: [String])] {
@@ -270,12 +271,11 @@ package struct StatusReport: Codable, Sendable {
 
     /// Why no volume can be written or attached, if too few storage nodes work. Only for a report that is not brief.
     package var quorumObstacle: RegionError? {
-        // A node that is up has a reason only if it is cut off.
-        let lacking = nodes.filter { $0.state != .up || $0.detail?.reason != nil }.map(\.id)
-        guard nodes.count - lacking.count < Membership.writeQuorum else { return nil }
-        return RegionError(
-            "there is no write quorum without the storage nodes \(lacking.joined(separator: ", "))",
-            remedy: "try again when `borealis status` shows four nodes working")
+        nodesNeeded.map {
+            RegionError(
+                "there is no write quorum without the storage nodes \($0.joined(separator: ", "))",
+                remedy: "try again when `borealis status` shows four nodes working")
+        }
     }
 
     /// Whether every cluster that is neither stopped nor locked is usable.

@@ -31,7 +31,21 @@ extension Supervisor {
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
         let leftDown = try setup.clustersLeftDown()
         if !leftDown.isEmpty { report.leftDown = leftDown }
+        if !isBrief { report.nodesNeeded = try? nodesNeeded(answers) }
         return report
+    }
+
+    private func nodesNeeded(_ answers: [String: ProcessStatus]) throws -> [String]? {
+        let records = try setup.metadata.nodes()
+        let lacking = records.filter { record in
+            guard let answer = answers[record.role] else {
+                // One slow disk can delay the answer of a process whose other nodes work.
+                return keeper(ofRole: record.role).map { $0.pid == nil || isFrozen($0) } ?? true
+            }
+            // A node that is up has a reason only if it is cut off.
+            return !answer.nodes.contains { $0.node == record.id && $0.state == .up && $0.reason == nil }
+        }
+        return records.count - lacking.count < Membership.writeQuorum ? lacking.map { "\($0.id)" } : nil
     }
 
     /// For commands that restart an engine or copy a volume, and would wait for a write quorum halfway through.
