@@ -580,3 +580,20 @@ def test_the_backtrack_command_ends_when_its_cluster_is_stopped():
         api.rds.start_db_cluster(DBClusterIdentifier=name)
         api.wait("db_cluster_available", DBClusterIdentifier=name)
         assert ask(api, name, "SELECT 1") == 1
+
+
+@pytest.mark.long
+def test_an_accepted_backtrack_waits_for_a_write_quorum():
+    with running("--no-demo") as api:
+        name, region = api.create("aurora-mysql", DatabaseName="shop", BacktrackWindow=3600), api.region
+        until("the backtrack window is reported", lambda: api.cluster(name).get("EarliestBacktrackTime"), 60)
+        then = moment()
+        for node in "a1", "b1", "c1":
+            region.fault("kill-node", node)
+        api.rds.backtrack_db_cluster(DBClusterIdentifier=name, BacktrackTo=then)
+        log = region.directory / "logs/control.log"
+        until("the supervisor has refused", lambda: "no write quorum" in log.read_text(), 60)
+        region.heal()
+        api.wait("db_cluster_available", DBClusterIdentifier=name)
+        [found] = api.rds.describe_db_cluster_backtracks(DBClusterIdentifier=name)["DBClusterBacktracks"]
+        assert found["Status"] == "completed"

@@ -212,17 +212,23 @@ struct LocalDataPlane: DataPlane {
     func backtrack(_ cluster: String, to moment: Date, id: String) async throws {
         var command = ClusterCommand(.backtrack, cluster: cluster)
         command.backtrack = BacktrackRequest(id: id, time: moment.timeIntervalSince1970)
-        do {
-            _ = try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
-        } catch let error as RemoteError { throw PlaneRefusal("\(error)") }
+        try await exchangeVolume(command)
     }
 
     func upgrade(_ cluster: String, to majorVersion: Int, id: String) async throws {
         var command = ClusterCommand(.upgrade, cluster: cluster)
         (command.majorVersion, command.requestID) = (majorVersion, id)
+        try await exchangeVolume(command)
+    }
+
+    /// A refusal is final, except without a write quorum: the storage nodes may only be restarting.
+    private func exchangeVolume(_ command: ClusterCommand) async throws {
         do {
             try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
-        } catch let error as RemoteError { throw PlaneRefusal("\(error)") }
+        } catch let error as RemoteError {
+            guard await quorumObstacle() == nil else { throw error }
+            throw PlaneRefusal("\(error)")
+        }
     }
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {
