@@ -366,6 +366,9 @@ extension Supervisor {
         while !isEnding {
             let records = (try? setup.metadata.instances()) ?? []
             for record in records where record.isLeaving && !isDown(zone: record.zone) {
+                // A process on a host outlives the supervisor that began its removal.
+                let role = RoleKind.instance.role(record.id)
+                if hosts[record.zone]?.report?.processes.contains(where: { $0.role == role }) == true { continue }
                 do { try forgetIfGone(record) } catch {
                     logger.error(
                         "cannot remove an instance", metadata: ["instance": "\(record.id)", "error": "\(error)"])
