@@ -289,7 +289,7 @@ def test_a_fault_without_a_target_is_refused(make_region):
     for node in "a1", "b1", "c1":
         region.fault("kill-node", node)
     refuse(region, "corrupt", "a1", command="fault", says="a1 is stopped")
-    region.fault("crash-writer")
+    kill(region.status()["nodes"][0]["pid"])
     region.wait("the writer waits to attach", lambda status: region.cluster(status)["status"] == "attaching")
     refuse(region, "freeze-writer", command="fault", says="no engine running")
     assert "freeze-writer" not in str(region.status()["faults"])
