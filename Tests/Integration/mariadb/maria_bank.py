@@ -331,13 +331,13 @@ class Bank:
 
 
 def wait_until_gone(connection, name):
-    """Waits until the server has no connection with that name, except the polling one, which may have reused the port.
+    """Waits until the server has no connection with that name. Its port alone may be reused, and its id after a restart.
 
     MariaDB 10.11 exposes a prepared transaction to other sessions before InnoDB has released it. An XA COMMIT from
     another session in that window returns OK but does nothing, and the transaction is invisible until a restart. With
     busy CPUs, the stock server on a plain file system lost 35 of 8,925 this way, and none of 6,401 with this wait.
     """
-    count = f"SELECT COUNT(*) FROM information_schema.processlist WHERE host = '{name}' AND id <> CONNECTION_ID()"
+    count = f"SELECT COUNT(*) FROM information_schema.processlist WHERE CONCAT(host, ' ', id) = '{name}'"
     until(f"{name} is gone", lambda: connection.value(count) == "0", 60)
 
 

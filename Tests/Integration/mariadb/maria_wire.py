@@ -27,18 +27,18 @@ class Lost(Exception):
 
 
 class Connection:
-    """`name` is the client's address, as shown under HOST in the server's process list."""
+    """`name` is the client's address and the connection's id, as under HOST and ID in the server's process list."""
 
     def __init__(self, url, database="", timeout=30):
         parts = urllib.parse.urlsplit(url)
         self.buffer = b""
         try:
             self.socket = socket.create_connection((parts.hostname, parts.port), timeout=timeout)
-            self.name = "%s:%d" % self.socket.getsockname()[:2]
             greeting = self._packet()
             if greeting[0] == 0xFF:
                 raise ServerError(greeting)
             end = greeting.index(0)
+            self.name = "%s:%d %d" % (*self.socket.getsockname()[:2], *struct.unpack_from("<I", greeting, end + 1))
             challenge = greeting[end + 5:end + 13] + greeting[end + 32:end + 44]
             once = hashlib.sha1(parts.password.encode()).digest()
             other = hashlib.sha1(challenge + hashlib.sha1(once).digest()).digest()
