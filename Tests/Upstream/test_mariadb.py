@@ -28,6 +28,7 @@ DIFFERENT_THROUGH_PROXY = {
     "unsafe_binlog_innodb": "expects SET GLOBAL to affect the next client",
     "bigint": "depends on the order of rows without ORDER BY",
     "func_gconcat": "limits the session's memory, which includes the backend's cached statements",
+    "secondary_key_costs": "reads the optimizer trace, which shows the proxy's own query",
     "sp-vars": 'warnings about arguments say "at row 1" instead of "at row 0"',
     "type_datetime": "expects the EXPLAIN notes of a statement that has not been executed before",
 }
