@@ -48,7 +48,8 @@ public enum RecoveryObstacle: Hashable, Sendable {
 /// any point and any number of them may run at once. Messages may be lost, late or duplicated; `tick` resends them.
 public struct RecoveryMachine: Sendable {
     public let volume: VolumeID
-    /// Rises when the takeover starts over after step 4, because an epoch has only one proposal.
+    /// Rises when the takeover starts over after step 4, because an epoch has only one proposal, and when it needs
+    /// ``CreationPermits``.
     public internal(set) var epoch: VolumeEpoch
     public let claimant: UInt64
     public let lal: Int
@@ -75,6 +76,7 @@ public struct RecoveryMachine: Sendable {
     /// The highest VDL reported before the claim was restarted.
     var knownVDL = LSN.zero
     var end: RecoveredEnd?
+    var permits = CreationPermits<VolumeEpoch>()
 
     enum Phase: Hashable, Sendable {
         /// Exits: `repairing` when the log's end is found, `lost`.
@@ -152,9 +154,13 @@ public struct RecoveryMachine: Sendable {
             phase = .lost
             actions.append(.lost(promised))
         case .missing(let end): missing(place, node, end, into: &actions)
-        case .needsTenure, .staleMembership, .notMember, .noSegment, .malformed: break
+        case .noSegment: _ = permits.request(node, in: epoch.next)
+        case .needsTenure, .staleMembership, .notMember, .malformed: break
         }
     }
+
+    /// The connection to a node was lost. None of its earlier answers may be reported after this.
+    public mutating func disconnected(_ node: NodeID) { permits.revoke(node) }
 
     /// Called periodically to retry unanswered requests.
     public mutating func tick() -> [RecoveryAction] {

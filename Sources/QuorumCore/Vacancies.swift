@@ -49,7 +49,7 @@ extension WriterMachine {
         var ready: [NodeID] = []
         for node in vacancies.candidates(for: group.membershipInForce.sets + group.plan.flatMap(\.sets)) {
             if let index = group.index(of: node), !group.nodes[index].isKnown {
-                actions.append(.create(group.group, node, group.tenure))
+                actions.append(propose(to: group.nodes[index], of: group))
             } else if prepare(node, at: place, into: &actions) {
                 ready.append(node)
             }
@@ -84,8 +84,13 @@ extension RecoveryMachine {
                 groups[place].tenure?.membership = Membership(
                     epoch: tenure.membership.epoch.next, sets: tenure.membership.sets.adding([node]))
                 countPromises(after: place, into: &actions)
+            } else if rules.createOnlyWithPermit, candidates.contains(where: { permits[$0] == epoch.next }) {
+                // A successor may have come since the three promises, so they are renewed.
+                claimNextEpoch(into: &actions)
+                break
             } else {
-                actions += candidates.map { .create(group.group, $0, tenure) }
+                let permitted = candidates.filter { !rules.createOnlyWithPermit || permits[$0] != nil }
+                actions += permitted.map { .create(group.group, $0, tenure) }
                 ask(place, candidates, into: &actions)
             }
         }

@@ -153,6 +153,12 @@ struct WriterGroup: Sendable {
         return first.outcome == .populated ? membership.nodes.allSatisfy(has) : membership.hasWriteQuorum(rules, has)
     }
 
+    /// Whether the members that have accepted a revision prove that no takeover had its promises before the proposal.
+    /// Even with vacancies, a takeover needs those of a read quorum.
+    func rulesOutTakeover(before revision: UInt32) -> Bool {
+        sets.allSatisfy { set in set.count { nodes[$0].revision < revision } < Membership.readQuorum }
+    }
+
     /// Compares with `goal` instead of the current PGCL: under load, the slowest member always lags by a few batches.
     private func hasCaughtUp(_ member: Member) -> Bool { member.isKnown && member.scl >= goal }
 

@@ -59,6 +59,8 @@ public struct WriterMachine: Sendable {
     private var turn = 0
     /// Counts the calls of `fill` that found a vacancy.
     var vacancyTurn = 0
+    /// By revision of group 0's tenure.
+    var permits = CreationPermits<UInt32>()
 
     /// - Parameter lal: at most the limit that the recovery used
     public init(_ recovered: RecoveredVolume, lal: Int, rules: SafetyRules = .all) {
@@ -157,6 +159,7 @@ public struct WriterMachine: Sendable {
 
     /// The connection to a segment was lost. Its acknowledgements may be stale, since it may return without its disk.
     public mutating func disconnected(group: GroupID, node: NodeID) {
+        permits.revoke(node)
         guard let place = places[group], let index = groups[place].index(of: node) else { return }
         guard groups[place].sets.contains(where: { $0.contains(index) }) else {
             // No quorum depends on a segment that is not yet a member, so it can be created again.
@@ -219,8 +222,8 @@ public struct WriterMachine: Sendable {
         case .noSegment:
             // Only a segment that has never answered may be made: one that has lost its disk has forgotten its
             // promises.
-            let mayCreate = groups[place].nodes[index].isFresh || !rules.forgetfulNodesStayOut
-            return mayCreate ? [.create(group, node, tenure)] : []
+            guard groups[place].nodes[index].isFresh || !rules.forgetfulNodesStayOut else { return [] }
+            return mayCreate(on: node) ? [.create(group, node, tenure)] : requestPermit(for: node)
         case .missing, .malformed: return []
         }
     }

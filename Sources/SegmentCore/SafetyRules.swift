@@ -34,6 +34,8 @@ public struct SafetyRules: Hashable, Sendable {
     public var catchUpBeforeFinish = true
     /// A member that lost its segment is not given a new one: it has forgotten its promises, and is to be replaced.
     public var forgetfulNodesStayOut = true
+    /// A driver creates a segment only after it has confirmed, since connecting to the node, that it has no successor.
+    public var createOnlyWithPermit = true
 
     public init() {}
 
@@ -48,5 +50,6 @@ public struct SafetyRules: Hashable, Sendable {
         ("fenceRepairs", \.fenceRepairs), ("bothSetsDuringChange", \.bothSetsDuringChange),
         ("catchUpBeforeFinish", \.catchUpBeforeFinish), ("forgetfulNodesStayOut", \.forgetfulNodesStayOut),
         ("tenureBeforeJournaledVDL", \.tenureBeforeJournaledVDL), ("waitForLostParts", \.waitForLostParts),
+        ("createOnlyWithPermit", \.createOnlyWithPermit),
     ]
 }

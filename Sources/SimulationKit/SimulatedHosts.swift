@@ -17,6 +17,8 @@ final class SimulatedNode {
     var disk = 0
     /// Visible to the operator, who then has the node replaced.
     var hasLostDisk = false
+    /// By group: the newest epoch whose tenure was on a disk that the node has lost.
+    var forgottenEpochs = Array(repeating: VolumeEpoch.none, count: Simulation.groupsMax)
     var isFlushing = false
     var isFlushWanted = false
     /// The disk is full, and no flush completes, until this time.

@@ -279,6 +279,7 @@ extension Simulation {
     /// Tells every driver that the node's connections have ended.
     func disconnect(_ node: NodeID) {
         for driver in drivers {
+            driver.recovery?.disconnected(node)
             for place in 0..<Self.groupsMax {
                 driver.writer?.disconnected(group: GroupID(UInt32(place)), node: node)
             }
@@ -289,6 +290,9 @@ extension Simulation {
         totals.lostDisks += 1
         note("\(nodes[index].id) loses its disk")
         disconnect(nodes[index].id)
+        for case (let place, let segment?) in nodes[index].segments.enumerated() {
+            nodes[index].forgottenEpochs[place] = segment.machine.tenure.epoch
+        }
         nodes[index].segments = Array(repeating: nil, count: Self.groupsMax)
         nodes[index].hasLostDisk = true
         nodes[index].disk += 1

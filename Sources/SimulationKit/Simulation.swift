@@ -227,6 +227,9 @@ package final class Simulation {
             let place = Int(group.value)
             if nodes[node].segments[place] == nil {
                 note("\(nodes[node].id) creates \(group)")
+                if case .driver(let id) = peer, drivers[Int(id)].epoch < nodes[node].forgottenEpochs[place] {
+                    oracle.fail("driver \(id) creates \(group) again on \(nodes[node].id), which a successor has used")
+                }
                 nodes[node].segments[place] = SimulatedSegment(
                     volume: Self.volume, group: group, node: nodes[node].id, rules: options.rules)
             }

@@ -38,6 +38,8 @@ package final class VolumeDriver: Sendable {
         /// Replies while a recovery runs, and what it is blocked by.
         var replies: [SegmentAnswer] = []
         var obstacle: RecoveryObstacle?
+        /// Nodes whose lost connection no recovery has been told of.
+        var disconnected: Set<NodeID> = []
         var required: [GroupID: LSN] = [:]
         var vdl = LSN.zero
         var epoch = VolumeEpoch.none
@@ -262,6 +264,8 @@ package final class VolumeDriver: Sendable {
             let groups = core.writer?.openGroups ?? []
             if !isUp {
                 for group in groups { for node in nodes { core.writer?.disconnected(group: group, node: node) } }
+                core.replies.removeAll { nodes.contains($0.id.node) }
+                core.disconnected.formUnion(nodes)
             }
             return groups
         }

@@ -29,7 +29,7 @@ import VolumeModel
         let begun = requests.pursue(in: &machine)
         #expect(begun.count == 16, "a segment is created for each group")
         #expect(requests.pursue(in: &machine) == [])
-        machine?.acknowledge(0, 0, sixNodes)
+        _ = machine?.permit([spareNode])
         _ = machine?.install(0, [spareNode])
         _ = machine?.install(0, sixNodes + [spareNode])
         #expect(machine?.membership(of: .namespace)?.sets == [Self.next])

@@ -17,15 +17,13 @@ import VolumeModel
         return (fleet, writer)
     }
 
-    private func invited(_ actions: [WriterAction]) -> [NodeID] {
-        actions.compactMap { if case .create(_, let node, _) = $0 { node } else { nil } }
-    }
-
     @Test func `a returning node fills its vacancy although another stays down`() throws {
         var writer = try begun(members: 4).writer
+        _ = writer.fill(vacancies)
+        _ = writer.permit([sixNodes[0], sixNodes[1]])
         for _ in 1...2 {
             let actions = writer.fill(vacancies)
-            #expect(invited(actions) == [sixNodes[0], sixNodes[1]])
+            #expect(actions.invited == [sixNodes[0], sixNodes[1]])
         }
         #expect(writer.membership(of: .namespace)?.nodes.count == 4)
         _ = writer.install(0, [sixNodes[1]])
@@ -38,8 +36,10 @@ import VolumeModel
         var writer: WriterMachine? = try begun(members: 5).writer
         var requests = NodeReplacements()
         if let old { _ = requests.replace([old], by: spareNode, in: &writer) }
-        let actions = writer?.fill(requests.vacancies(among: sixNodes + [spareNode])) ?? []
-        #expect(invited(actions) == expected)
+        let vacancies = requests.vacancies(among: sixNodes + [spareNode])
+        _ = writer?.fill(vacancies)
+        _ = writer?.permit([sixNodes[0], spareNode])
+        #expect(writer?.fill(vacancies).invited == expected)
     }
 
     @Test func `a returning node completes the quorum of an undecided change`() throws {
@@ -74,7 +74,7 @@ import VolumeModel
     func `a takeover with three members adds one absent node`(members: Int) throws {
         var fleet = try begun(members: members).fleet
         fleet.up = Set(sixNodes.prefix(6 - members + 3))
-        let volume = try #require(fleet.takeOver(epoch: 2).volume)
+        let volume = try #require(fleet.takeOver(epoch: 2, rounds: 4).volume)
         #expect(volume.vdl == LSN(10))
         #expect(volume.groups[0].tenure.membership.nodes == [sixNodes[0]] + sixNodes.suffix(members))
     }

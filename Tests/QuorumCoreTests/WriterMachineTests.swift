@@ -50,6 +50,12 @@ extension WriterMachine {
         guard let tenure = tenure(of: GroupID(group)) else { return [] }
         return nodes.flatMap { installed(group: GroupID(group), node: $0, tenure.stamp, scl: LSN(scl)).actions }
     }
+
+    /// The nodes answer that they have no segment, and the members of group 0 then confirm the writer.
+    mutating func permit(_ nodes: [NodeID], in group: UInt32 = 0, scl: UInt64 = 0) -> [WriterAction] {
+        for node in nodes { _ = refused(group: GroupID(group), node: node, .noSegment) }
+        return install(0, membership(of: .namespace)?.nodes ?? [], scl: scl)
+    }
 }
 
 @Suite struct WriterMachineTests {
@@ -220,9 +226,10 @@ extension WriterMachine {
 
     @Test func `the new segment is made first, then both sets are proposed, then the new one alone`() throws {
         var machine = settled()
+        _ = machine.replace(group: .namespace, sixNodes[0], by: spareNode)
+        let permitted = machine.permit([spareNode], scl: 10)
         let before = try #require(machine.tenure(of: .namespace))
-        #expect(
-            machine.replace(group: .namespace, sixNodes[0], by: spareNode) == [.create(.namespace, spareNode, before)])
+        #expect(permitted == [.create(.namespace, spareNode, before)])
         #expect(machine.membership(of: .namespace)?.sets == [sixNodes])
         #expect(machine.install(0, [spareNode]).count == 7)
         #expect(machine.membership(of: .namespace)?.sets == [sixNodes, Self.next])
@@ -314,12 +321,13 @@ extension WriterMachine {
 
     @Test func `a segment that is lost before it is a member is made again`() throws {
         var machine = writer()
-        let tenure = try #require(machine.tenure(of: .namespace))
         _ = machine.replace(group: .namespace, sixNodes[0], by: spareNode)
         _ = machine.install(0, [spareNode])
         #expect(machine.membership(of: .namespace)?.sets == [sixNodes], "the other nodes have not answered yet")
         machine.disconnected(group: .namespace, node: spareNode)
-        #expect(machine.tick().contains(.create(.namespace, spareNode, tenure)))
+        _ = machine.tick()
+        let permitted = machine.permit([spareNode])
+        #expect(permitted.contains(.create(.namespace, spareNode, try #require(machine.tenure(of: .namespace)))))
     }
 
     @Test(arguments: [true, false])

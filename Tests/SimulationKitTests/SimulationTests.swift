@@ -66,6 +66,7 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("vdlNeedsTenure", "off"), ("cutBelowVDL", "off"), ("collectionHonoursPins", "off"),
         ("discardOvertakenSteps", "off"), ("refuseLatePins", "off"), ("graceAfterRestart", "off"),
         ("readNeedsSCL", "off"), ("tenureBeforeJournaledVDL", "off"), ("waitForLostParts", "off"),
+        ("createOnlyWithPermit", "off"),
     ])
     func `disabling a safety rule causes a detected violation`(rule: String, value: String) async {
         // Without one of these rules, only about one seed in a thousand fails, so the search starts at a known one.

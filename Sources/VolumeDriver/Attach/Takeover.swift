@@ -80,6 +80,7 @@ extension VolumeDriver {
                 let now = bx_monotonic_ns()
                 if now - lastTick > 100_000_000 {
                     lastTick = now
+                    for node in core.withLock({ exchange(&$0.disconnected, with: []) }) { machine.disconnected(node) }
                     pending += machine.fill(core.withLock { $0.replacements }.vacancies(among: transport.nodes))
                     pending += machine.tick()
                 }
