@@ -19,6 +19,12 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
             remedy: "ask the region's supervisor: `borealis status` says where it is")
     }
 
+    static func noWriteQuorum(without nodes: [String]) -> RegionError {
+        RegionError(
+            "there is no write quorum without the storage nodes \(nodes.joined(separator: ", "))",
+            remedy: "try again when `borealis status` shows four nodes working")
+    }
+
     static func noInstance(in cluster: String) -> RegionError {
         RegionError("\(cluster) has no instance", remedy: "add one with `borealis instance add --cluster \(cluster)`")
     }

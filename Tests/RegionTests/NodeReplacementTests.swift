@@ -30,6 +30,16 @@ import VolumeModel
         }
     }
 
+    @Test func `a joining node and the node that it replaces count once toward a write quorum`() throws {
+        try withMetadata { metadata throws in
+            let others = ["a1", "a2", "b1"].compactMap(NodeID.init)
+            try metadata.save(others.map { NodeRecord(id: $0, role: "storage", host: "127.0.0.1", port: 1) })
+            let nodes = try metadata.nodes()
+            #expect(nodes.mayHaveWriteQuorum(without: [Self.b2]) && nodes.mayHaveWriteQuorum(without: [Self.b3]))
+            #expect(!nodes.mayHaveWriteQuorum(without: [others[0]]))
+        }
+    }
+
     @Test func `a cancelled replacement cannot complete and is reversed`() throws {
         try withMetadata { metadata throws in
             #expect(try metadata.endReplacement(of: Self.b2, by: Self.b3, isCalledOff: true))

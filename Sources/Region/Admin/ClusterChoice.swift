@@ -12,12 +12,13 @@ package enum ClusterChoice {
     ///   - id: returns a cluster's name
     ///   - apiName: returns its name in the API, if that differs. Omit it unless an operator chose `named`.
     package static func find<Cluster>(
-        _ named: String?, among known: [Cluster], leftDown: [String] = [], _ id: (Cluster) -> String,
+        _ named: String?, among known: [Cluster], leftDown: @autoclosure () throws -> [String] = [],
+        _ id: (Cluster) -> String,
         apiName: (Cluster) -> String? = { _ in nil }
     ) throws -> Cluster {
         let wanted = named ?? (known.count == 1 ? id(known[0]) : RegionDefaults.cluster)
         if let found = try match(wanted, among: known, id, apiName: apiName) { return found }
-        if let named, leftDown.contains(named) {
+        if let named, try leftDown().contains(named) {
             throw RegionError(
                 "\(named) is not running because of --no-demo or --engine",
                 remedy: "run `borealis down`, then `borealis up` without that option")

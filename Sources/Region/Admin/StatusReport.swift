@@ -269,14 +269,13 @@ package struct StatusReport: Codable, Sendable {
         }
     }
 
-    /// Why no volume can be written or attached, if too few storage nodes work. Only for a report that is not brief.
-    package var quorumObstacle: RegionError? {
-        nodesNeeded.map {
-            RegionError(
-                "there is no write quorum without the storage nodes \($0.joined(separator: ", "))",
-                remedy: "try again when `borealis status` shows four nodes working")
-        }
+    /// The cluster that an operator means (``ClusterChoice``).
+    package func cluster(typed name: String?) throws -> Cluster {
+        try ClusterChoice.find(name, among: clusters, leftDown: leftDown ?? [], \.id, apiName: \.apiName)
     }
+
+    /// Why no volume can be written or attached, if too few storage nodes work. Only for a report that is not brief.
+    package var quorumObstacle: RegionError? { nodesNeeded.map(RegionError.noWriteQuorum) }
 
     /// Whether every cluster that is neither stopped nor locked is usable.
     package var isAvailable: Bool {

@@ -205,6 +205,13 @@ extension [NodeRecord] {
     package var placement: [NodeID] {
         filter { [.member, .joining].contains($0.state) && !replaced.contains($0.id) }.map(\.id).sorted()
     }
+
+    /// Whether the other nodes can be a write quorum. A joining node and those that it replaces count as one.
+    package func mayHaveWriteQuorum(without lacking: [NodeID]) -> Bool {
+        let working = filter { $0.state != .leaving && !lacking.contains($0.id) }
+        let changing = working.count { $0.state == .joining || replaced.contains($0.id) }
+        return working.count - Swift.max(changing - 1, 0) >= Membership.writeQuorum
+    }
 }
 
 /// A protection group's six segments.

@@ -147,7 +147,7 @@ struct RegionSetup {
     func isWanted(_ cluster: ClusterRecord) -> Bool { cluster.isManaged || wanted.contains(cluster.engine) }
 
     /// The names of the clusters that are not wanted.
-    func clustersLeftDown() throws -> [String] { try metadata.clusters().filter { !isWanted($0) }.map(\.id) }
+    func leftDown(of clusters: [ClusterRecord]) -> [String] { clusters.filter { !isWanted($0) }.map(\.id) }
 
     /// The clusters that are wanted and whose engine is installed.
     func runnableClusters() throws -> [ClusterRecord] {

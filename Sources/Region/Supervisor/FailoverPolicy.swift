@@ -212,6 +212,7 @@ package struct FailoverPolicy {
         return status.watch.answeringNodes.map { $0 >= Self.quorum && status.watch.answeringMilliseconds ?? 0 >= least }
     }
 
+    /// Whether the member's count of storage nodes is younger than the given time.
     private static func hasProbed(_ member: Member, within milliseconds: Int) -> Bool {
         guard case .seen(let status, let ago) = member.sight else { return false }
         return ago + (status.watch.probedMilliseconds ?? 0) < milliseconds

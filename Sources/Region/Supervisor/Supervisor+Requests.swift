@@ -139,7 +139,8 @@ extension Supervisor {
     /// The cluster that an operator means, who may go by its name in the API.
     func clusterID(typed name: String?) throws -> String {
         try ClusterChoice.find(
-            name, among: setup.runnableClusters(), leftDown: setup.clustersLeftDown(), \.id, apiName: \.apiName
+            name, among: setup.runnableClusters(), leftDown: setup.leftDown(of: setup.metadata.clusters()), \.id,
+            apiName: \.apiName
         ).id
     }
 }

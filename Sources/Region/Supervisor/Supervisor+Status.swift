@@ -21,22 +21,25 @@ extension Supervisor {
     /// - Throws: if the metadata cannot be read, because the control plane takes what is missing for deleted
     package func status(isBrief: Bool = false) throws -> StatusReport {
         let answers = processes(isBrief ? .instances : .status)
+        let known = try setup.metadata.clusters()
+        let nodeRecords = isBrief ? [] : try setup.metadata.nodes()
         var report = StatusReport(
-            clusters: try clusters(answers), nodes: isBrief ? [] : nodes(answers),
+            clusters: try clusters(known.filter(setup.isWanted), answers),
+            nodes: nodes(nodeRecords, answers, hasData: known.contains { $0.state == .available }),
             processes: isBrief ? [] : ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
             faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks,
             staleCopies: setup.copies.troubles.withLock { $0.isEmpty ? nil : $0 })
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
-        let leftDown = try setup.clustersLeftDown()
+        let leftDown = setup.leftDown(of: known)
         if !leftDown.isEmpty { report.leftDown = leftDown }
-        if !isBrief { report.nodesNeeded = try? nodesNeeded(answers) }
+        if !isBrief { report.nodesNeeded = nodesNeeded(nodeRecords, answers) }
         return report
     }
 
-    private func nodesNeeded(_ answers: [String: ProcessStatus]) throws -> [String]? {
-        let records = try setup.metadata.nodes()
+    /// See ``StatusReport/nodesNeeded``.
+    private func nodesNeeded(_ records: [NodeRecord], _ answers: [String: ProcessStatus]) -> [String]? {
         let lacking = records.filter { record in
             guard let answer = answers[record.role] else {
                 // One slow disk can delay the answer of a process whose other nodes work.
@@ -44,19 +47,22 @@ extension Supervisor {
             }
             // A node that is up has a reason only if it is cut off.
             return !answer.nodes.contains { $0.node == record.id && $0.state == .up && $0.reason == nil }
-        }
-        return records.count - lacking.count < Membership.writeQuorum ? lacking.map { "\($0.id)" } : nil
+        }.map(\.id)
+        return records.mayHaveWriteQuorum(without: lacking) ? nil : lacking.map(\.description)
     }
 
     /// For commands that restart an engine or copy a volume, and would wait for a write quorum halfway through.
     ///
     /// This counts nodes rather than asking the writer, which may be idle, or the only one that is cut off.
     func checkWriteQuorum(emit: (AdminReply) -> Bool) throws {
-        guard let first = try status().quorumObstacle else { return }
+        func look() throws -> RegionError? {
+            nodesNeeded(try setup.metadata.nodes(), processes()).map(RegionError.noWriteQuorum)
+        }
+        guard let first = try look() else { return }
         _ = emit(.progress("waiting, because \(first.problem)"))
         var obstacle: RegionError? = first
         try waitUntil(timeout: Self.quorumPatience, every: .milliseconds(250)) {
-            obstacle = try status().quorumObstacle
+            obstacle = try look()
             return obstacle == nil
         }
         if let obstacle { throw obstacle }
@@ -103,8 +109,9 @@ extension Supervisor {
 
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }
 
-    private func clusters(_ answers: [String: ProcessStatus]) throws -> [StatusReport.Cluster] {
-        let records = try setup.metadata.clusters().filter(setup.isWanted)
+    private func clusters(
+        _ records: [ClusterRecord], _ answers: [String: ProcessStatus]
+    ) throws -> [StatusReport.Cluster] {
         let instances = answers.values.flatMap(\.instances)
         let known = try setup.metadata.instances()
         let volumes = try setup.metadata.volumes()
@@ -204,9 +211,10 @@ extension Supervisor {
         return waiting ?? writer.reason ?? (writer.phase == .available ? nil : writer.progress)
     }
 
-    private func nodes(_ answers: [String: ProcessStatus]) -> [StatusReport.Node] {
-        guard let records = try? setup.metadata.nodes() else { return [] }
-        let hasData = (try? setup.metadata.clusters().contains { $0.state == .available }) == true
+    /// - Parameter hasData: whether a cluster exists, so that every member should have segments
+    private func nodes(
+        _ records: [NodeRecord], _ answers: [String: ProcessStatus], hasData: Bool
+    ) -> [StatusReport.Node] {
         let rollback = Self.rollbackRemedy(answers.values.flatMap(\.nodes)).map {
             "two zones were restored from older copies (\($0))"
         }

@@ -52,14 +52,14 @@ extension Instance {
         }
 
         func run() throws {
-            let clusters = try target.region.clusters()
-            let cluster = try target.find()
+            let report = try target.region.supervisorStatus()
+            let cluster = try report.cluster(typed: target.cluster)
             let name = id ?? Self.freeName(cluster)
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
             }
             // The API would never adopt the new instance, and commands would refuse the name for both.
-            if case let other = try ClusterChoice.instance(name, in: clusters), other != name {
+            if case let other = try ClusterChoice.instance(name, in: report.clusters), other != name {
                 throw RegionError("\(name) is the name of \(other) in the API", remedy: "choose another name")
             }
             var command = ClusterCommand(.ensureInstance, cluster: cluster.id, instance: name)

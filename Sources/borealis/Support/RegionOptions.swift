@@ -43,14 +43,10 @@ struct RegionOptions: ParsableArguments {
     func clusters() throws -> [StatusReport.Cluster] { try supervisorStatus().clusters }
 
     /// Fetches the status of the cluster that an operator means.
-    func cluster(_ name: String?) throws -> StatusReport.Cluster {
-        let report = try supervisorStatus()
-        return try ClusterChoice.find(
-            name, among: report.clusters, leftDown: report.leftDown ?? [], \.id, apiName: \.apiName)
-    }
+    func cluster(_ name: String?) throws -> StatusReport.Cluster { try supervisorStatus().cluster(typed: name) }
 
     /// - Throws: on a host, whose status lists no clusters
-    private func supervisorStatus() throws -> StatusReport {
+    func supervisorStatus() throws -> StatusReport {
         let report = try status()
         if let host = report.host { throw RegionError.isHost(of: host.zone) }
         return report
