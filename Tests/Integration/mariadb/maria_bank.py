@@ -331,7 +331,7 @@ class Bank:
 
 
 def wait_until_gone(connection, name):
-    """Waits until the server has no connection with that name. Its port alone may be reused, and its id after a restart.
+    """Waits until the server has no connection of that name. A port alone may be reused, and an id after a restart.
 
     MariaDB 10.11 exposes a prepared transaction to other sessions before InnoDB has released it. An XA COMMIT from
     another session in that window returns OK but does nothing, and the transaction is invisible until a restart. With
