@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -95,7 +96,7 @@ extension EngineAdapter {
     private func failure(_ what: String) -> EngineError {
         let code = errno
         return EngineError(
-            "cannot \(what): \(String(cString: strerror(code)))",
+            "cannot \(what): \(Errno.text(code))",
             remedy: code == ENOSPC ? "free up disk space" : "check the owner and mode of the data directory")
     }
 }

@@ -15,7 +15,7 @@ package struct FileError: Error, CustomStringConvertible {
         self.path = path
     }
 
-    package var description: String { "cannot \(action) \(path): \(String(cString: strerror(errno))) (\(remedy))" }
+    package var description: String { "cannot \(action) \(path): \(Errno.text(errno)) (\(remedy))" }
 
     private var remedy: String {
         switch errno {

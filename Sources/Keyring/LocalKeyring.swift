@@ -176,7 +176,7 @@ package final class LocalKeyring: KeyProvider {
         var status = stat()
         guard stat(path, &status) == 0, let data = FileManager.default.contents(atPath: path) else {
             throw KeyringError(
-                "cannot read the key ring \(path): \(String(cString: strerror(errno)))",
+                "cannot read the key ring \(path): \(Errno.text(errno))",
                 remedy: "run as the owner of the data directory; if the file is damaged, restore it from a backup")
         }
         guard status.st_mode & 0o077 == 0 else {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Files
-internal import Glibc
 package import LayerCore
 package import VolumeModel
 
@@ -41,8 +40,8 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
         case .notRetained(let lsn): "LSN \(lsn) is no longer readable"
         case .brokenChain(let expected, let found): "batch follows \(found), the layers end at \(expected)"
         case .badRecord(let trouble): "batch ending at \(trouble.batchEnd): \(trouble.what)"
-        case .system(let call, let path, let errno): "\(call) \(path): \(String(cString: strerror(errno)))"
-        case .shortage(let errno): "no layer can be opened now: \(String(cString: strerror(errno)))"
+        case .system(let call, let path, let errno): "\(call) \(path): \(Errno.text(errno))"
+        case .shortage(let errno): "no layer can be opened now: \(Errno.text(errno))"
         case .badImport(let what): "import layer: \(what)"
         case .numbersExhausted: "layer numbers are used up"
         case .closed: "the layers were closed"

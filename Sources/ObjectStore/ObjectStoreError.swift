@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 
 /// An object store problem that an operator can fix, described in one line with its remedy.
@@ -22,7 +23,7 @@ package struct ObjectStoreError: Error, CustomStringConvertible {
     ) -> ObjectStoreError {
         let code = errno
         return ObjectStoreError(
-            "cannot \(action) \(path): \(String(cString: strerror(code)))",
+            "cannot \(action) \(path): \(Errno.text(code))",
             remedy: code == ENOSPC ? "make room on its disk" : remedy)
     }
 }

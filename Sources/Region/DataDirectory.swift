@@ -211,7 +211,7 @@ package struct DataDirectory: Sendable {
             do { try Directory.make(path, mode: mode) } catch {
                 if error.errno == ENOSPC { throw error }
                 throw RegionError(
-                    "cannot create \(path): \(String(cString: strerror(error.errno)))",
+                    "cannot create \(path): \(Errno.text(error.errno))",
                     remedy: "choose another directory with --data")
             }
         }
@@ -221,7 +221,7 @@ package struct DataDirectory: Sendable {
         }
         guard chmod(path, mode) == 0, access(path, R_OK | W_OK | X_OK) == 0 else {
             throw RegionError(
-                "cannot use \(path): \(String(cString: strerror(errno)))",
+                "cannot use \(path): \(Errno.text(errno))",
                 remedy: "run as its owner, or choose another --data, such as a new directory within it")
         }
     }

@@ -12,6 +12,7 @@ internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Carries one engine's file operations to the volume, and the volume's blocks to the engine's local cache.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ArgumentParser
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Region
@@ -71,7 +72,7 @@ enum Program {
             try command.run()
             guard fflush(nil) == 0 || errno == EPIPE else {
                 throw RegionError(
-                    "cannot write the output: \(String(cString: strerror(errno)))", remedy: "send it elsewhere")
+                    "cannot write the output: \(Errno.text(errno))", remedy: "send it elsewhere")
             }
         } catch let code as ExitCode {
             exit(code.rawValue)

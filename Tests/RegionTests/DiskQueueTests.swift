@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Region
-import StorageNode
 import Synchronization
 import Testing
+import Threads
 
 @Suite struct DiskQueueTests {
     private final class Disk: Sendable {

@@ -99,7 +99,7 @@ package struct AuditWriter: Sendable {
         let fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard fd >= 0 else {
             throw ControlError(
-                "cannot open \(path): \(String(cString: strerror(errno)))", remedy: "free up space on its disk")
+                "cannot open \(path): \(Errno.text(errno))", remedy: "free up space on its disk")
         }
         let handle = FileHandle(fileDescriptor: fd, closeOnDealloc: true)
         do {

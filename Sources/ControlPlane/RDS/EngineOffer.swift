@@ -111,3 +111,8 @@ extension EngineKind {
         }
     }
 }
+
+extension EngineOffer {
+    /// Whether the server is MySQL rather than MariaDB. An instance keeps no session of its own with MySQL.
+    var isMySQL: Bool { !kind.hasReaders(binaries: binaries) }
+}

@@ -107,13 +107,3 @@ extension RDSService {
         return fields
     }
 }
-
-extension EngineOffer {
-    /// Whether the server is MySQL rather than MariaDB. An instance keeps no session of its own with MySQL.
-    var isMySQL: Bool { !kind.hasReaders(binaries: binaries) }
-}
-
-extension InstanceRecord {
-    /// Whether the instance is believed to have a process that can be queried.
-    var mayRun: Bool { isPaused != true && ![.creating, .stopped, .deleting].contains(status) }
-}

@@ -208,3 +208,8 @@ extension InstanceRecord {
             < (other.promotionTier, -(others?.memoryBytes ?? 0), other.id)
     }
 }
+
+extension InstanceRecord {
+    /// Whether the instance is believed to have a process that can be queried.
+    var mayRun: Bool { isPaused != true && ![.creating, .stopped, .deleting].contains(status) }
+}

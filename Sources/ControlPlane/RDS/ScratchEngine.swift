@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -85,7 +86,7 @@ struct ScratchEngine {
         var template = Array("\(base)/borealis-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
             throw ControlError(
-                "cannot create a temporary directory: \(String(cString: strerror(errno)))", remedy: "check $TMPDIR")
+                "cannot create a temporary directory: \(Errno.text(errno))", remedy: "check $TMPDIR")
         }
         let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
         chmod(path, 0o711)
@@ -94,7 +95,7 @@ struct ScratchEngine {
 
     private func makeDirectory(_ path: String, for account: EngineAccount?) throws {
         guard mkdir(path, 0o700) == 0, account.map({ chown(path, uid_t($0.uid), gid_t($0.gid)) }) ?? 0 == 0 else {
-            throw ControlError("cannot create \(path): \(String(cString: strerror(errno)))", remedy: "check $TMPDIR")
+            throw ControlError("cannot create \(path): \(Errno.text(errno))", remedy: "check $TMPDIR")
         }
     }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 package import MySQLWire
 internal import NIOCore
@@ -13,7 +14,7 @@ package enum MariaProbe {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             // The server creates its socket last, once its log is replayed.
             return errno == ENOENT || errno == ECONNREFUSED
-                ? .silent("the engine is not listening yet") : .silent(String(cString: strerror(errno)))
+                ? .silent("the engine is not listening yet") : .silent(Errno.text(errno))
         }
         let connection = MariaConnection(owning: fd)
         guard let first = connection.receive() else { return .silent("no greeting") }

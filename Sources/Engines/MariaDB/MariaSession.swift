@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import MySQLWire
 internal import NIOCore
@@ -37,7 +38,7 @@ package final class MariaSession {
             title = "MariaDB at \(host):\(port)"
             found = LocalSocket.connect(host: host, port: port, timeoutMilliseconds: timeoutMilliseconds)
         }
-        guard let found else { throw EngineSilence("\(title) is not listening: \(String(cString: strerror(errno)))") }
+        guard let found else { throw EngineSilence("\(title) is not listening: \(Errno.text(errno))") }
         connection = MariaConnection(owning: found)
         try logIn(user, password, at: address)
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ClientText
+internal import Files
 internal import Glibc
 internal import NIOCore
 internal import PostgresWire
@@ -39,7 +40,7 @@ package final class PostgresLink: EngineLink {
         socket path: String, user: String, database: String = "postgres", majorVersion: Int?, timeoutMilliseconds: Int
     ) throws {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
-            throw EngineSilence("PostgreSQL is not listening: \(String(cString: strerror(errno)))")
+            throw EngineSilence("PostgreSQL is not listening: \(Errno.text(errno))")
         }
         stream = BlockingStream(owning: fd)
         try transmit(Self.startupMessage(user: user, database: database, majorVersion: majorVersion))

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import NIOCore
 internal import PostgresWire
@@ -13,7 +14,7 @@ package enum PostgresProbe {
         -> EngineReadiness
     {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
-            return .silent(String(cString: strerror(errno)))
+            return .silent(Errno.text(errno))
         }
         let stream = BlockingStream(owning: fd)
         var answer = ByteBuffer()

@@ -80,7 +80,7 @@ package final class ChildProcess: Sendable {
             let code = errno
             let account = launch.account?.name ?? "this account"
             throw EngineError(
-                "cannot start \(launch.path): \(String(cString: strerror(code)))",
+                "cannot start \(launch.path): \(Errno.text(code))",
                 remedy: code == EAGAIN
                     ? "raise `ulimit -u`, or the container's limit on processes"
                     : "check that it exists and that \(account) may execute it")
@@ -94,7 +94,7 @@ package final class ChildProcess: Sendable {
         closeDescriptorsOnExec()
         withCStrings([path] + arguments) { _ = execv(ownProgram, $0) }
         throw EngineError(
-            "cannot start \(path): \(String(cString: strerror(errno)))",
+            "cannot start \(path): \(Errno.text(errno))",
             remedy: "check that it exists and that this account may execute it")
     }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -47,7 +48,7 @@ package struct ProgramRun {
         let descriptor = bx_memory_file()
         guard descriptor >= 0 else {
             throw EngineError(
-                "cannot start \(launch.path): \(String(cString: strerror(errno)))",
+                "cannot start \(launch.path): \(Errno.text(errno))",
                 remedy: "check the limit on open files")
         }
         let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)

@@ -76,7 +76,7 @@ package enum EngineFile {
     /// The error for the current `errno`.
     static func failure(_ path: String) -> EngineError {
         EngineError(
-            "cannot open \(path): \(String(cString: strerror(errno)))", remedy: "check its directory and the free space"
+            "cannot open \(path): \(Errno.text(errno))", remedy: "check its directory and the free space"
         )
     }
 

@@ -6,6 +6,29 @@ import NIOCore
 /// What completed statements leave in the session: settings to replay, and reasons to keep the backend.
 extension MySQLClientSession {
     func apply(_ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession) {
+        notePins(effects, report, on: backend)
+        if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables]) {
+            (needsAudit, hasAssigned) = (true, true)
+        }
+        if effects.flags.contains(.releasesLock) { needsAudit = true }
+        if effects.flags.contains(.changesInsertID) { needsInsertID = true }
+        let before = settings
+        updateSettings(effects, report, on: backend)
+        // On another backend, the prepared statements would be replayed in the new database.
+        if !before.content.prepared.isEmpty, settings.content.database != before.content.database { pin(.processState) }
+        noteUnexplainedChanges(effects, report, since: before)
+        // An error does not report the state changes that preceded it.
+        if effects.flags.contains(.calls), report.error != nil || report.track.stateChanged {
+            (needsAudit, hasCalled) = (true, true)
+        }
+        // Only the server knows whether the lock was granted.
+        if effects.pins.contains(.advisoryLock) { needsAudit = true }
+    }
+
+    /// Reasons to keep the backend, and facts that keep a pin from being cleared.
+    private func notePins(
+        _ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession
+    ) {
         let succeeded = report.error == nil
         // A failed text may have run in part, so its pins hold until an audit or a DROP clears them.
         pin(effects.pins.subtracting(succeeded ? [] : .largeStatement))
@@ -26,12 +49,12 @@ extension MySQLClientSession {
             // Always pins, regardless of `excusedPins`: the next client would inherit the role's privileges.
             if !pins.contains(.unknownSetting) { pin(.processState) }
         }
-        if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables]) {
-            (needsAudit, hasAssigned) = (true, true)
-        }
-        if effects.flags.contains(.releasesLock) { needsAudit = true }
-        if effects.flags.contains(.changesInsertID) { needsInsertID = true }
-        let before = settings
+    }
+
+    private func updateSettings(
+        _ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession
+    ) {
+        let succeeded = report.error == nil
         noteTrack(backend) { name in
             effects.statementVariables.contains(name)
                 || (succeeded && effects.setsNames && MySQLSettings.isCoveredByNames(name))
@@ -51,8 +74,12 @@ extension MySQLClientSession {
         } else {
             noteFailure(of: effects)
         }
-        // On another backend, the prepared statements would be replayed in the new database.
-        if !before.content.prepared.isEmpty, settings.content.database != before.content.database { pin(.processState) }
+    }
+
+    /// Asks for an audit if the server reports a change of state that the text does not show.
+    private func noteUnexplainedChanges(
+        _ effects: MySQLEffects, _ report: MySQLBackendSession.Report, since before: MySQLSettings
+    ) {
         let explained =
             !effects.changes.isEmpty || !effects.pins.isEmpty || settings != before
             || effects.flags.contains(.setsSystemVariable) || report.track.schema != nil
@@ -64,12 +91,6 @@ extension MySQLClientSession {
             (needsAudit, hasAssigned) = (true, true)
             suspicious = !explained && !effects.flags.contains(.assignsVariables)
         }
-        // An error does not report the state changes that preceded it.
-        if effects.flags.contains(.calls), !succeeded || report.track.stateChanged {
-            (needsAudit, hasCalled) = (true, true)
-        }
-        // Only the server knows whether the lock was granted.
-        if effects.pins.contains(.advisoryLock) { needsAudit = true }
     }
 
     /// Statements before the one that failed have been carried out. The audit finds their variables and locks.

@@ -97,12 +97,14 @@ package struct AdminRequest: Codable, Sendable {
     package var timeoutSeconds: Int?
 
     package init(
-        _ command: Command, fault: FaultCommand? = nil, volume: VolumeCommand? = nil, node: NodeCommand? = nil
+        _ command: Command, fault: FaultCommand? = nil, volume: VolumeCommand? = nil, node: NodeCommand? = nil,
+        cluster: ClusterCommand? = nil
     ) {
-        self.node = node
         self.command = command
         self.fault = fault
         self.volume = volume
+        self.node = node
+        self.cluster = cluster
     }
 }
 

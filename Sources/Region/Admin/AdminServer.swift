@@ -44,7 +44,7 @@ package final class AdminServer: Sendable {
     package convenience init(path: String, handler: @escaping Handler) throws {
         guard let listener = LocalSocket.listen(path) else {
             throw RegionError(
-                "cannot listen on \(path): \(String(cString: strerror(errno)))",
+                "cannot listen on \(path): \(Errno.text(errno))",
                 remedy: "check the data directory's owner and path length")
         }
         self.init(listener, path: path, connectionsMax: AdminServer.connectionsMax.here, handler: handler) {
@@ -58,7 +58,7 @@ package final class AdminServer: Sendable {
     ) throws {
         guard let listener = LocalSocket.listen(host: address.host, port: address.port) else {
             throw RegionError(
-                "cannot listen on \(address): \(String(cString: strerror(errno)))",
+                "cannot listen on \(address): \(Errno.text(errno))",
                 remedy: "check that this machine has the address and that the port is free")
         }
         self.init(listener, path: nil, connectionsMax: AdminServer.connectionsMax.host, handler: handler) {

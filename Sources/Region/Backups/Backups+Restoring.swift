@@ -19,18 +19,7 @@ extension Backups {
     ///
     /// - Parameter end: returns the known durable LSN of a cluster's volume
     func origin(of request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
-        if let name = request.snapshot {
-            guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume) else {
-                throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
-            }
-            let note = try snapshot.cluster.opened(for: volume, setup.keyring)
-            guard try pin(snapshot.lsn, of: volume) else {
-                throw RegionError(
-                    "the data of snapshot \(name) is missing from \(store.address)/\(volume)",
-                    remedy: "put it back, or choose another snapshot")
-            }
-            return origin(volume, snapshot.lsn, snapshot.moment, note)
-        }
+        if let name = request.snapshot { return try origin(ofSnapshot: name) }
         let source = request.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
         // A live cluster that still has this name is the one that is meant.
@@ -50,35 +39,60 @@ extension Backups {
         let newest = points.last?.time ?? 0
         // If the clock was set back, some times occur twice: use the last occurrence.
         if let live, newest < time ?? .max || newest > Self.now {
-            try live.checkIsFilled()
-            let made: RestorePoint
-            do { made = try backUp(live, atLeast: end(live)) } catch {
-                // Older backups need the key too.
-                if let obstacle = setup.keyObstacle(to: live) { throw obstacle }
-                // Only the user can decide to do without the latest writes.
-                guard newest > 0, newest <= Self.now else { throw error }
-                throw RegionError(
-                    "cannot back up the latest writes of \(live.id): \(error)",
-                    remedy: "to restore without them, use --time \(BackupReport.text(microseconds: newest))")
-            }
+            let made = try backUpLatest(of: live, atLeast: end(live), since: newest)
             if time.map(made.holds(time:)) ?? true { return origin(volume, made.lsn, time, note) }
             unpin(made.lsn, of: volume)
             points.append(made)
         }
         let fitting = time.map { time in points.filter { $0.holds(time: time) } } ?? Array(points.suffix(1))
         guard let found = try fitting.last(where: { try pin($0.lsn, of: volume) }) else {
-            // Only name it: a cluster that had this name before may be unrelated.
-            if let time, let other = try lostVolume(source, at: time), other != volume,
-                try self.points(of: other).contains(where: { $0.holds(time: time) })
-            {
-                throw RegionError(
-                    "that time cannot be restored from the current \(source)",
-                    remedy: "for an earlier cluster of this name, use --cluster \(other)")
-            }
-            let spans = points.isEmpty ? "none" : Self.text(RestorePoint.earliest(points), points.last?.time)
-            throw RegionError("that time cannot be restored", remedy: "restorable times: \(spans)")
+            throw try refusal(toRestore: source, at: time, from: volume, points)
         }
         return origin(volume, found.lsn, time, note)
+    }
+
+    private func origin(ofSnapshot name: String) throws -> Origin {
+        guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume) else {
+            throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
+        }
+        let note = try snapshot.cluster.opened(for: volume, setup.keyring)
+        guard try pin(snapshot.lsn, of: volume) else {
+            throw RegionError(
+                "the data of snapshot \(name) is missing from \(store.address)/\(volume)",
+                remedy: "put it back, or choose another snapshot")
+        }
+        return origin(volume, snapshot.lsn, snapshot.moment, note)
+    }
+
+    /// - Parameter newest: the time of the newest restore point; 0 if there is none
+    private func backUpLatest(of cluster: ClusterRecord, atLeast lsn: LSN, since newest: UInt64) throws -> RestorePoint
+    {
+        try cluster.checkIsFilled()
+        do { return try backUp(cluster, atLeast: lsn) } catch {
+            // Older backups need the key too.
+            if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
+            // Only the user can decide to do without the latest writes.
+            guard newest > 0, newest <= Self.now else { throw error }
+            throw RegionError(
+                "cannot back up the latest writes of \(cluster.id): \(error)",
+                remedy: "to restore without them, use --time \(BackupReport.text(microseconds: newest))")
+        }
+    }
+
+    /// The error for a time that none of the volume's restore points holds.
+    private func refusal(toRestore source: String, at time: UInt64?, from volume: VolumeID, _ points: [RestorePoint])
+        throws -> RegionError
+    {
+        // Only name it: a cluster that had this name before may be unrelated.
+        if let time, let other = try lostVolume(source, at: time), other != volume,
+            try self.points(of: other).contains(where: { $0.holds(time: time) })
+        {
+            return RegionError(
+                "that time cannot be restored from the current \(source)",
+                remedy: "for an earlier cluster of this name, use --cluster \(other)")
+        }
+        let spans = points.isEmpty ? "none" : Self.text(RestorePoint.earliest(points), points.last?.time)
+        return RegionError("that time cannot be restored", remedy: "restorable times: \(spans)")
     }
 
     /// Converts a requested time from seconds to microseconds since 1970.

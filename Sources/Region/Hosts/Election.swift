@@ -3,7 +3,6 @@
 internal import Foundation
 internal import Glibc
 internal import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

@@ -2,7 +2,6 @@
 
 internal import Foundation
 internal import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

@@ -6,7 +6,6 @@ internal import Files
 internal import Foundation
 internal import Glibc
 package import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

@@ -32,7 +32,7 @@ struct CacheKey {
         }
         guard !Errno.isShortage(error), error != EINTR, error != EIO else {
             throw RegionError(
-                "cannot add a key for \(directory): \(String(cString: strerror(error)))", remedy: "see `dmesg`")
+                "cannot add a key for \(directory): \(Errno.text(error))", remedy: "see `dmesg`")
         }
         // File systems and sandboxes report an unsupported call with many different errors.
         guard error == 0 else { return nil }
@@ -57,7 +57,7 @@ struct CacheKey {
         try engine.makeOwnDirectory(path)
         let error = Self.ask(path) { bx_fscrypt_encrypt($0, id) }
         guard error == 0 else {
-            throw RegionError("cannot encrypt \(path): \(String(cString: strerror(error)))", remedy: "remove it")
+            throw RegionError("cannot encrypt \(path): \(Errno.text(error))", remedy: "remove it")
         }
     }
 

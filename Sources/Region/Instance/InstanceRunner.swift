@@ -5,7 +5,6 @@ internal import Foundation
 internal import Glibc
 package import Keyring
 package import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 package import VolumeDriver

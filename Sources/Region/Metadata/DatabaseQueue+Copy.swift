@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import GRDB
 internal import Glibc
 
@@ -22,7 +23,7 @@ extension DatabaseQueue {
         if fd >= 0 { try writeWithoutTransaction { try $0.execute(sql: "VACUUM INTO ?", arguments: [new]) } }
         guard fd >= 0, fsync(fd) == 0, rename(new, path) == 0 else {
             throw RegionError(
-                "cannot write \(path): \(String(cString: strerror(errno)))",
+                "cannot write \(path): \(Errno.text(errno))",
                 remedy: "check its owner and the free space")
         }
     }

@@ -5,7 +5,6 @@ internal import Foundation
 internal import GRDB
 internal import Glibc
 package import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

@@ -5,7 +5,6 @@ internal import Files
 internal import Foundation
 internal import Glibc
 internal import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

@@ -2,8 +2,8 @@
 
 internal import Glibc
 internal import Logging
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 

@@ -7,8 +7,8 @@ internal import Foundation
 internal import Glibc
 internal import Keyring
 internal import Logging
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 extension Supervisor {

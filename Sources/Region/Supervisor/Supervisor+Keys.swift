@@ -5,8 +5,8 @@ internal import Foundation
 internal import Glibc
 internal import Keyring
 internal import Logging
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 
 /// Master key maintenance. Only the supervisor changes the key ring; other processes send requests or read the file.

@@ -4,6 +4,7 @@ internal import Foundation
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 

@@ -4,7 +4,6 @@ internal import Endpoints
 internal import Foundation
 internal import Glibc
 internal import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

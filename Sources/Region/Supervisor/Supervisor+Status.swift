@@ -118,47 +118,25 @@ extension Supervisor {
         return try records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
-            let missing = setup.engineObstacle(to: record)?.description
-            let isWanted = missing == nil && own.contains { $0.id == record.writer && $0.isRunning }
-            let obstacle = missing ?? setup.keyObstacle(to: record)?.description
-            // A writer whose process is merely silent has not stopped, and already has its data key.
-            let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
-            let isUp = isWanted || !isGone
-            let isLocked = isWanted && isGone && obstacle != nil
-            let exchange = record.isPaused ? memory.withLock { $0.exchanging[record.id]?.condition } : nil
-            let isPaused = isWanted && record.isPaused && !isLocked && exchange == nil
-            let isUpgrading = isUp && record.pendingUpgrade != nil
-            let rest: StatusReport.Condition? = isPaused ? .paused : isUpgrading ? .upgrading : exchange
-            let absence: StatusReport.Condition = isWanted ? .starting : isGone ? .stopped : .stopping
-            let conditions = writer.map {
-                StatusReport.Condition.ofWriter($0.phase, runningAs: $0.part, commitsWait: $0.driver?.waiting != nil)
-            }
-            let status: StatusReport.Condition = isLocked ? .locked : rest ?? conditions?.cluster ?? absence
-            let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
-            // Proxies keep their clients while a writer is paused, silent or restarting, so they need its address.
-            var shown: StatusReport.Instance? =
-                isUp && !isLocked
-                ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
-            if let conditions { shown?.state = conditions.own }
+            let obstacle = setup.engineObstacle(to: record)?.description ?? setup.keyObstacle(to: record)?.description
+            let standing = standing(of: record, own, writer, obstacle)
             let hasFormerData: Bool? = try setup.metadata.beforeExchange(record).map { _ in true }
             var apiNames: [String: String] = [:]
             for instance in own { apiNames[instance.id] = instance.apiName }
             return StatusReport.Cluster(
-                id: record.id, engine: record.engine.rawValue, status: status, vdl: writer?.driver?.vdl,
-                writer: shown,
+                id: record.id, engine: record.engine.rawValue, status: standing.status, vdl: writer?.driver?.vdl,
+                writer: standing.writer,
                 readers: own.filter { $0.id != record.writer }.map { reader in
-                    var shown = report(reader, instances.first { $0.id == reader.id }, obstacle, isPaused: isPaused)
+                    var shown = report(
+                        reader, instances.first { $0.id == reader.id }, obstacle, isPaused: standing.isPaused)
                     if isCutOff(reader.id, from: record.writer) { shown.reason = "it is cut off from the writer" }
                     return shown
-                }, volume: "\(record.volume)", epoch: writer?.driver?.epoch, reason: reason, driver: writer?.driver,
+                }, volume: "\(record.volume)", epoch: writer?.driver?.epoch, reason: standing.reason,
+                driver: writer?.driver,
                 host: record.host,
                 port: record.port, superuser: record.superuser, instances: own.map(\.id),
-                failover: record.failover.map {
-                    StatusReport.Failover(
-                        number: $0.number, from: $0.from, to: $0.to, reason: $0.reason, isPlanned: $0.isPlanned,
-                        isComplete: $0.isComplete, milliseconds: $0.milliseconds)
-                },
-                endpoints: endpoints(of: record), backupDays: record.backupDays,
+                failover: record.failover.map(StatusReport.Failover.init), endpoints: endpoints(of: record),
+                backupDays: record.backupDays,
                 pauseSeconds: record.pauseSeconds > 0 ? record.pauseSeconds : nil,
                 isFilled: record.state == .available, hasFormerData: hasFormerData,
                 backupTrouble: record.backupDays > 0 ? backups.trouble(of: record.volume) : nil,
@@ -170,6 +148,42 @@ extension Supervisor {
                 upgrade: record.upgrade, created: record.created, apiName: record.apiName,
                 instanceAPINames: apiNames.isEmpty ? nil : apiNames)
         }
+    }
+
+    /// A cluster's condition, which is mostly that of its writer.
+    private struct Standing {
+        var status: StatusReport.Condition
+        var reason: String?
+        var writer: StatusReport.Instance?
+        var isPaused = false
+    }
+
+    /// - Parameters:
+    ///   - own: the cluster's instances
+    ///   - obstacle: why none of them can be started
+    private func standing(
+        of record: ClusterRecord, _ own: [InstanceRecord], _ writer: InstanceStatus?, _ obstacle: String?
+    ) -> Standing {
+        let missing = setup.engineObstacle(to: record)?.description
+        let writerRecord = own.first { $0.id == record.writer }
+        let isWanted = missing == nil && writerRecord?.isRunning == true
+        // A writer whose process is merely silent has not stopped, and already has its data key.
+        let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
+        if isGone, isWanted, obstacle != nil { return Standing(status: .locked, reason: obstacle) }
+        let exchange = record.isPaused ? memory.withLock { $0.exchanging[record.id]?.condition } : nil
+        if isGone, !isWanted { return Standing(status: exchange ?? .stopped, reason: missing) }
+
+        let isPaused = isWanted && record.isPaused && exchange == nil
+        let conditions = writer.map {
+            StatusReport.Condition.ofWriter($0.phase, runningAs: $0.part, commitsWait: $0.driver?.waiting != nil)
+        }
+        // Proxies keep their clients while a writer is paused, silent or restarting, so they need its address.
+        var shown = report(writerRecord, writer, obstacle, isPaused: isPaused)
+        if let conditions { shown.state = conditions.own }
+        if isPaused { return Standing(status: .paused, writer: shown, isPaused: true) }
+        let running = exchange ?? conditions?.cluster ?? (isWanted ? .starting : .stopping)
+        return Standing(
+            status: record.pendingUpgrade != nil ? .upgrading : running, reason: reason(writer, record), writer: shown)
     }
 
     /// Describes an instance from its record and its process's status, at least one of which is present.
@@ -255,5 +269,13 @@ extension StatusReport.Process {
             role: keeper.role, pid: pid, state: pid != nil ? .running : keeper.heldBy != nil ? .held : .restarting,
             restarts: keeper.restarts, reason: pid == nil ? keeper.reason : nil, residentBytes: keeper.residentBytes,
             machine: keeper.machine)
+    }
+}
+
+extension StatusReport.Failover {
+    fileprivate init(_ record: FailoverRecord) {
+        self.init(
+            number: record.number, from: record.from, to: record.to, reason: record.reason, isPlanned: record.isPlanned,
+            isComplete: record.isComplete, milliseconds: record.milliseconds)
     }
 }

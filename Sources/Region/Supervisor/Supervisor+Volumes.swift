@@ -4,7 +4,7 @@ internal import Files
 internal import Foundation
 internal import Keyring
 internal import Logging
-internal import StorageNode
+internal import Threads
 internal import VolumeDriver
 internal import VolumeModel
 

@@ -4,7 +4,6 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 

@@ -6,7 +6,6 @@ internal import Foundation
 internal import Glibc
 internal import Keyring
 package import Logging
-internal import StorageNode
 internal import Synchronization
 internal import Threads
 internal import VolumeModel

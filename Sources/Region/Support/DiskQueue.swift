@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Dispatch
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Runs expendable writes in order, without letting a hung disk block the caller.
 ///

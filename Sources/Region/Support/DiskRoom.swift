@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
-internal import StorageNode
+internal import Files
 
 /// A disk's free space, in bytes.
 struct DiskRoom {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -72,6 +73,6 @@ package final class PartialFile {
     }
 
     private static func failure(_ code: Int32, _ path: String) -> RegionError {
-        RegionError("cannot write \(path): \(String(cString: strerror(code)))", remedy: "choose another location")
+        RegionError("cannot write \(path): \(Errno.text(code))", remedy: "choose another location")
     }
 }

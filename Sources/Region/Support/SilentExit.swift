@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
-internal import StorageNode
 
 extension ChildProcess.Exit {
     /// Describes the end of a process that left no reason in `file`, perhaps for lack of space.

@@ -5,6 +5,7 @@ internal import LayerStore
 internal import Locks
 internal import Logging
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Layers are merged on a thread of their own: a round of images may take minutes, and commits would soon stall if no

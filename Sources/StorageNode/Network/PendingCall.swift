@@ -3,6 +3,7 @@
 package import NIOCore
 internal import StorageWire
 internal import Synchronization
+internal import Threads
 
 /// A call to a storage process, in flight or answered. The caller abandons it by releasing this object.
 package final class PendingCall: Sendable {

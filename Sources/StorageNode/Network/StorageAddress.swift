@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 
 /// Where a storage process listens: a TCP port, and beside it a Unix socket, which is quicker, for the processes of the
@@ -26,7 +27,7 @@ struct StorageAddress {
             return Self.listening(descriptor, address, length)
         }
         guard tcp >= 0 else {
-            throw CallFailure("cannot listen on \(host):\(port): \(String(cString: strerror(errno)))")
+            throw CallFailure("cannot listen on \(host):\(port): \(Errno.text(errno))")
         }
         // If this fails, local clients use the TCP port.
         let local = withLocalAddress { Self.listening(socket(AF_UNIX, Self.kind, 0), $0, $1) }

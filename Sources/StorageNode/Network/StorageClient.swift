@@ -6,6 +6,7 @@ package import NIOCore
 internal import SegmentCore
 package import StorageWire
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// A connection to one storage process that reconnects whenever it breaks.

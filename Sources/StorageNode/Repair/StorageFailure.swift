@@ -46,6 +46,6 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
 
     package var description: String {
         // The system's text for a timeout speaks of a connection.
-        "\(action): \(path): \(errno == ETIMEDOUT ? "Timed out" : String(cString: strerror(errno)))"
+        "\(action): \(path): \(errno == ETIMEDOUT ? "Timed out" : Errno.text(errno))"
     }
 }

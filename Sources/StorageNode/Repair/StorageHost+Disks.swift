@@ -3,6 +3,7 @@
 internal import Glibc
 internal import LayerStore
 internal import Locks
+internal import Threads
 internal import VolumeModel
 
 /// A node whose disk hangs is taken out like one whose disk fails. Otherwise it would hold up the threads that cut and

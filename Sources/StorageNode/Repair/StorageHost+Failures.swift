@@ -6,6 +6,7 @@ internal import Locks
 internal import Logging
 internal import SegmentCore
 internal import Synchronization
+internal import Threads
 package import VolumeModel
 
 /// A node whose disk is full or failing is taken out, so that the others go on without it; it comes back by itself.

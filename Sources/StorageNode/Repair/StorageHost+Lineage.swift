@@ -8,6 +8,7 @@ internal import NIOCore
 internal import SegmentCore
 internal import StorageWire
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Notices that this process's directory was restored from an older copy, and keeps its nodes out of all quorums.

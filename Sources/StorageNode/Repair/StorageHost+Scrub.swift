@@ -8,6 +8,7 @@ internal import Logging
 internal import NIOCore
 internal import SegmentCore
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// Verifies the data on disk: all layers and manifests, and the journal entries that nodes rely on.

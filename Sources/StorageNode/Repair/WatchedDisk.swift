@@ -3,6 +3,7 @@
 internal import Glibc
 internal import LayerStore
 internal import Synchronization
+internal import Threads
 
 /// A disk whose operations time out.
 ///

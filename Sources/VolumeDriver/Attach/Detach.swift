@@ -5,7 +5,7 @@ internal import Glibc
 internal import Locks
 internal import Logging
 internal import NamespaceCore
-internal import StorageNode
+internal import Threads
 internal import VolumeModel
 
 /// Handling an engine's exit: its remaining entries go into the log, and the volume gets a fresh ring or is detached.

@@ -6,6 +6,7 @@ internal import NIOCore
 internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
+internal import Threads
 internal import VolumeModel
 
 /// Drives a `RecoveryMachine` over the transport.

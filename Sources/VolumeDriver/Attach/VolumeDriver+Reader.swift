@@ -8,6 +8,7 @@ internal import QuorumCore
 internal import StorageNode
 internal import StorageWire
 internal import Synchronization
+internal import Threads
 package import VolumeModel
 
 /// Driver operations for clusters with several instances.

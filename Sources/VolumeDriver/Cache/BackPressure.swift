@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 internal import Locks
-internal import StorageNode
 
 /// Slowing down an engine that fills its cache faster than one thread evicts.
 ///

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package import StorageNode
+package import Files
 
 /// How much the local cache may hold, and when it is worth measuring or sweeping. A pure value.
 ///

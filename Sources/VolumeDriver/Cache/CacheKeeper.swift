@@ -4,7 +4,7 @@ internal import CBorealis
 internal import Glibc
 internal import Locks
 internal import Logging
-internal import StorageNode
+internal import Threads
 
 /// Looks after the local cache on a thread of its own, at low priority: keeps it within its budget, and fills it with
 /// what the engine is about to touch.

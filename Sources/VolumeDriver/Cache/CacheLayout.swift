@@ -268,7 +268,7 @@ extension VolumeDriver {
     }
 
     private func failed(_ action: String, _ path: String) -> DriverError {
-        let reason = String(cString: strerror(errno))
+        let reason = Errno.text(errno)
         return DriverError(
             "\(action) \(path) in the local cache: \(reason)" + (errno == ENOSPC ? "; free some space" : ""))
     }

@@ -3,8 +3,8 @@
 internal import CBorealis
 internal import Files
 internal import Glibc
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 internal import VolumeModel
 
 /// A file of the local cache, as it was a moment ago.

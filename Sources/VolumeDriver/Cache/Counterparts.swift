@@ -4,7 +4,7 @@ internal import CBorealis
 internal import Glibc
 internal import Locks
 internal import NamespaceCore
-internal import StorageNode
+internal import Threads
 internal import VolumeModel
 
 /// Which of the volume's files a mount's files correspond to, so that their blocks can be evicted and fetched again.

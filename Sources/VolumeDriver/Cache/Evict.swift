@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 internal import Locks
 internal import Logging
-internal import StorageNode
+internal import Threads
 internal import VolumeModel
 
 /// Keeping the local cache within its budget.

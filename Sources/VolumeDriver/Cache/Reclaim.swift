@@ -4,7 +4,7 @@ internal import CBorealis
 internal import Files
 internal import Glibc
 internal import Locks
-internal import StorageNode
+internal import Threads
 
 /// Frees the space of a discarded cache in the background, while the engine starts and serves.
 ///

@@ -11,6 +11,7 @@ internal import NamespaceCore
 internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
+internal import Threads
 internal import VolumeModel
 
 /// The commit path: ring entries in, batches out.

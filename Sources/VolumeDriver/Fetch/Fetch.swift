@@ -9,6 +9,7 @@ internal import NamespaceCore
 internal import QuorumCore
 internal import StorageNode
 internal import StorageWire
+internal import Threads
 internal import VolumeModel
 
 /// Serving blocks that the local cache lacks.

@@ -3,7 +3,6 @@
 internal import CBorealis
 internal import Dispatch
 internal import Locks
-internal import StorageNode
 internal import Threads
 
 /// Threads that answer the fetches of one ring. They sleep on a futex in the ring, so the shim wakes one of them

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 internal import Locks
 internal import Logging
@@ -125,7 +126,7 @@ extension VolumeDriver {
         }
         defer { core.withLock { $0.storesUnderWay -= 1 } }
         guard bx_store_blocks(pwrite, fd, absent, buffer.baseAddress, offset, end) else {
-            throw DriverError("cannot store fetched blocks: \(String(cString: strerror(errno)))")
+            throw DriverError("cannot store fetched blocks: \(Errno.text(errno))")
         }
         ring.markPresent(absent, of: file, at: offset)
         return min(end - offset, UInt64(absent.nonzeroBitCount) * UInt64(BX_BLOCK))

@@ -6,6 +6,7 @@ package import NamespaceCore
 package import StorageNode
 internal import StorageWire
 internal import Synchronization
+internal import Threads
 package import VolumeModel
 
 /// Looks at a volume through its storage nodes, without claiming it: for tools.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
-internal import StorageNode
 internal import VolumeModel
 
 /// The consumer's side of the shared-memory ring; see `borealis_ring.h` for the layout and the protocol.
@@ -16,14 +16,6 @@ internal import VolumeModel
 /// which may host every engine's storage, survives.
 final class Ring: @unchecked Sendable {  // Each `var` names its one thread; shared memory is accessed atomically.
     static let fetchSlots = 32
-    /// Room for about 400,000 files.
-    private static let usualFileSlots = 1 << 20
-    /// The file table and the log each take no more than this share of `/dev/shm`, which has 64 MiB in a container.
-    private static let share = 16
-    /// A file table up to this size is fully preallocated.
-    private static let smallBytes = 4 << 20
-    /// The map area: room for 128 TiB of files, even if their maps have just doubled. Only its used part takes memory.
-    private static let mapBytes = 4 << 30
 
     let path: String
     private let fileSlots: Int
@@ -65,42 +57,27 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
     /// its first bytes have memory.
     var mapSpace: MapSpace
     private var allocatedMapBytes = 0
-    private static let pageBytes = 4096
-
-    private static func aligned(_ bytes: Int) -> Int { bytes.roundedUp(toMultipleOf: pageBytes) }
 
     /// - Parameters:
     ///   - logBytes: size of the log area, a power of two; reduced if `/dev/shm` is small
-    ///   - fileCount: how many files will be entered; the table grows to hold them, even beyond its `share`
+    ///   - fileCount: how many files will be entered; the table grows to hold them, even beyond its share of `/dev/shm`
     ///   - owner: account that the engine runs under; (-1, -1) keeps the caller's
     init(
         path: String, logBytes: Int, mode: UInt32, nextFile: FileID, fileCount: Int, owner: (uid: Int32, gid: Int32)
     ) throws(DriverError) {
-        let room = Self.room(in: path)
-        let logBytes = min(logBytes, room)
-        var slots = min(Self.usualFileSlots, room / MemoryLayout<bx_file>.stride)
-        // An engine can fill a table until a probe fails. With other inodes, the same files might not fit again.
-        while fileCount > slots / 5 * 2 { slots *= 2 }
-        fileSlots = slots
-        let usageAt = Self.aligned(MemoryLayout<bx_ring>.size)
-        let tableAt = Self.aligned(usageAt + Int(BX_USAGE_COUNTS))
-        let fetchAt = Self.aligned(tableAt + fileSlots * MemoryLayout<bx_file>.stride)
-        let fetchDataAt = Self.aligned(fetchAt + Self.fetchSlots * MemoryLayout<bx_fetch>.stride)
-        let logAt = Self.aligned(fetchDataAt + Self.fetchSlots * Int(BX_FETCH_BYTES))
-        let mapsAt = logAt + logBytes
-        let places = min(Self.mapBytes / Self.share, room) * Self.share / MemoryLayout<bx_section>.stride
-        bytes = mapsAt + places * MemoryLayout<bx_section>.stride
-        mapSpace = MapSpace(places: places)
+        let layout = RingLayout(for: path, logBytes: logBytes, fileCount: fileCount)
+        (fileSlots, bytes) = (layout.fileSlots, layout.bytes)
+        mapSpace = MapSpace(places: layout.places)
         self.path = path
         unlink(path)
         let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard fd >= 0 else { throw Self.failed("create", path) }
         // A mount never writes to the log area.
-        let used = mode & UInt32(BX_MODE_LOCAL) == 0 ? mapsAt : logAt + Self.pageBytes
+        let used = mode & UInt32(BX_MODE_LOCAL) == 0 ? layout.mapsAt : layout.logAt + RingLayout.pageBytes
         // The lock marks the ring as in use: containers may share `/dev/shm` and have the same paths.
         guard flock(fd, LOCK_EX) == 0, ftruncate(fd, off_t(bytes)) == 0,
-            bx_preallocate(fd, 0, Int64(room <= Self.smallBytes ? fetchAt : tableAt)) == 0,
-            bx_preallocate(fd, Int64(fetchAt), Int64(used - fetchAt)) == 0,
+            bx_preallocate(fd, 0, Int64(layout.isTableSmall ? layout.fetchAt : layout.tableAt)) == 0,
+            bx_preallocate(fd, Int64(layout.fetchAt), Int64(used - layout.fetchAt)) == 0,
             fchown(fd, uid_t(bitPattern: owner.uid), gid_t(bitPattern: owner.gid)) == 0,
             let mapped = bx_map_shared(fd, bytes)
         else {
@@ -112,27 +89,18 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
         descriptor = fd
         base = mapped
         control = mapped.bindMemory(to: bx_ring.self, capacity: 1)
-        usage = (mapped + usageAt).bindMemory(to: UInt8.self, capacity: Int(BX_USAGE_COUNTS))
-        files = (mapped + tableAt).bindMemory(to: bx_file.self, capacity: fileSlots)
+        usage = (mapped + layout.usageAt).bindMemory(to: UInt8.self, capacity: Int(BX_USAGE_COUNTS))
+        files = (mapped + layout.tableAt).bindMemory(to: bx_file.self, capacity: fileSlots)
         maps = bx_maps(
-            sections: (mapped + mapsAt).bindMemory(to: bx_section.self, capacity: places), places: UInt64(places))
-        fetches = (mapped + fetchAt).bindMemory(to: bx_fetch.self, capacity: Self.fetchSlots)
-        fetchData = mapped + fetchDataAt
-        log = mapped + logAt
-        mask = UInt64(logBytes - 1)
+            sections: (mapped + layout.mapsAt).bindMemory(to: bx_section.self, capacity: layout.places),
+            places: UInt64(layout.places))
+        fetches = (mapped + layout.fetchAt).bindMemory(to: bx_fetch.self, capacity: Self.fetchSlots)
+        fetchData = mapped + layout.fetchDataAt
+        log = mapped + layout.logAt
+        mask = UInt64(layout.logBytes - 1)
+        layout.write(to: control)
         control.pointee.version = BX_VERSION
         control.pointee.mode = mode
-        control.pointee.total_bytes = UInt64(bytes)
-        control.pointee.usage_offset = UInt64(usageAt)
-        control.pointee.file_table_offset = UInt64(tableAt)
-        control.pointee.file_table_slots = UInt64(fileSlots)
-        control.pointee.fetch_offset = UInt64(fetchAt)
-        control.pointee.fetch_slots = UInt64(Self.fetchSlots)
-        control.pointee.fetch_data_offset = UInt64(fetchDataAt)
-        control.pointee.log_offset = UInt64(logAt)
-        control.pointee.log_bytes = UInt64(logBytes)
-        control.pointee.maps_offset = UInt64(mapsAt)
-        control.pointee.maps_places = maps.places
         control.pointee.driver_pid = UInt32(getpid())
         control.pointee.next_file_id = nextFile.value
         func field<T>(_ key: KeyPath<bx_ring, T>) -> UnsafeMutablePointer<T> {
@@ -163,14 +131,6 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
         unlink(path)
     }
 
-    /// Bytes for the file table, and as many for the log: a power of two.
-    private static func room(in path: String) -> Int {
-        let directory = String(path[...(path.lastIndex(of: "/") ?? path.startIndex)])
-        guard let memory = DiskSpace(at: directory) else { return .max }
-        let bytes = max(Int(memory.size) / share, 4 * Int(BX_WRITE_MAX))
-        return 1 << (Int.bitWidth - 1 - bytes.leadingZeroBitCount)
-    }
-
     /// Removes a ring's file unless a driver is using it.
     static func removeIfLeft(_ path: String) {
         let fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
@@ -187,7 +147,7 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
     private static func failed(_ action: String, _ path: String) -> DriverError {
         let error = errno
         let remedy = error == ENOSPC ? "; free space in /dev/shm or enlarge it (--shm-size for a container)" : ""
-        return DriverError("\(action) the engine's ring \(path): \(String(cString: strerror(error)))\(remedy)")
+        return DriverError("\(action) the engine's ring \(path): \(Errno.text(error))\(remedy)")
     }
 
     // MARK: File table
@@ -222,16 +182,16 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
     }
 
     private func makeRoom(forSlot slot: Int) throws(DriverError) {
-        let page = slot * MemoryLayout<bx_file>.stride / Self.pageBytes
+        let page = slot * MemoryLayout<bx_file>.stride / RingLayout.pageBytes
         guard tablePages.insert(page).inserted else { return }
-        let at = base.distance(to: UnsafeMutableRawPointer(files)) + page * Self.pageBytes
-        guard bx_preallocate(descriptor, Int64(at), Int64(Self.pageBytes)) == 0 else {
+        let at = base.distance(to: UnsafeMutableRawPointer(files)) + page * RingLayout.pageBytes
+        guard bx_preallocate(descriptor, Int64(at), Int64(RingLayout.pageBytes)) == 0 else {
             throw Self.failed("register a file in", path)
         }
     }
 
     func makeRoom(forPlacesBelow end: Int) throws(DriverError) {
-        let needed = Self.aligned(end * MemoryLayout<bx_section>.stride)
+        let needed = RingLayout.aligned(end * MemoryLayout<bx_section>.stride)
         guard needed > allocatedMapBytes else { return }
         let at = base.distance(to: UnsafeMutableRawPointer(maps.sections)) + allocatedMapBytes
         guard bx_preallocate(descriptor, Int64(at), Int64(needed - allocatedMapBytes)) == 0 else {

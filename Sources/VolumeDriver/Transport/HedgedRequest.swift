@@ -3,6 +3,7 @@
 internal import NIOCore
 internal import StorageNode
 internal import StorageWire
+internal import Threads
 internal import VolumeModel
 
 /// How long the first node is waited for before the next one is asked as well. Few reads take longer.

@@ -2,8 +2,8 @@
 
 internal import ControlPlane
 internal import Region
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// Gives commands access to the region's AWS API.
 extension RegionOptions {

@@ -137,10 +137,9 @@ struct BackupCommand: ParsableCommand {
             guard try BackupCommand.report(region, isFresh: true).snapshots.contains(where: { $0.name == name }) else {
                 throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
             }
-            var request = AdminRequest(.cluster)
-            request.cluster = ClusterCommand(.removeSnapshot)
-            request.cluster?.snapshot = name
-            _ = try region.client.send(request, timeoutSeconds: 300)
+            var command = ClusterCommand(.removeSnapshot)
+            command.snapshot = name
+            _ = try region.client.send(AdminRequest(.cluster, cluster: command), timeoutSeconds: 300)
             json ? try ["deleted": name].printJSON() : print("\(name) was deleted")
         }
     }

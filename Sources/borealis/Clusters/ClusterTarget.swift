@@ -12,9 +12,7 @@ struct ClusterTarget: ParsableArguments {
     @Flag(help: "Print JSON.") var json = false
 
     func send(_ command: ClusterCommand, timeoutSeconds: Int = 60) throws -> AdminReply {
-        var request = AdminRequest(.cluster)
-        request.cluster = command
-        return try send(request, timeoutSeconds: timeoutSeconds)
+        try send(AdminRequest(.cluster, cluster: command), timeoutSeconds: timeoutSeconds)
     }
 
     func send(_ request: AdminRequest, timeoutSeconds: Int = 60) throws -> AdminReply {

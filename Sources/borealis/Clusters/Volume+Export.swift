@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ArgumentParser
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Region
@@ -66,7 +67,7 @@ extension Volume {
         }
 
         private func failure(_ code: Int32) -> RegionError {
-            RegionError("cannot write \(file): \(String(cString: strerror(code)))", remedy: "choose another location")
+            RegionError("cannot write \(file): \(Errno.text(code))", remedy: "choose another location")
         }
     }
 }

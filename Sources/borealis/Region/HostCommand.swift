@@ -26,19 +26,13 @@ struct HostCommand: ParsableCommand {
     @OptionGroup(title: "Engine binaries and account") var programs: EnginePrograms
     @Option(help: ArgumentHelp("With --detach: how long to wait for startup.", valueName: "seconds")) var timeout =
         60
-    @Option(help: ArgumentHelp("trace, debug, info, notice, warning or error.", valueName: "level")) var logLevel =
-        "info"
+    @OptionGroup var log: LogOptions
 
-    func validate() throws {
-        guard Logger.Level(rawValue: logLevel) != nil else {
-            throw ValidationError("--log-level \(logLevel) is not a valid log level")
-        }
-    }
+    private var start: MachineStart { MachineStart(region: region, programs: programs, logLevel: log.logLevel) }
 
     func run() throws {
         try ThreadLimit.check()
         guard !detach else { return try startDetached() }
-        let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
         let file = invitation.map(DataDirectory.resolve)
         let keepsRole = file.map { MachineRole.isRedundant(invitation: $0, in: region.directory) } ?? true
         if keepsRole, let role = try MachineRole(region.directory), case .supervisor = role {
@@ -46,7 +40,7 @@ struct HostCommand: ParsableCommand {
         }
         Terminal.bootstrapLogging()
         var logger = Logger(label: "borealis")
-        logger.logLevel = Logger.Level(rawValue: logLevel) ?? .info
+        logger.logLevel = log.level
         var options = UpOptions(directory: region.directory.path)
         programs.apply(to: &options)
         let goesOn = try HostAgent.run(
@@ -58,9 +52,7 @@ struct HostCommand: ParsableCommand {
     }
 
     private func startDetached() throws {
-        var arguments = ["host"] + (invitation.map { [DataDirectory.resolve($0)] } ?? [])
-        arguments += ["--data", region.directory.path, "--log-level", logLevel]
-        for (name, value) in programs.arguments { if let value { arguments += [name, value] } }
+        let arguments = ["host"] + (invitation.map { [DataDirectory.resolve($0)] } ?? []) + start.commonArguments
         let report = try DetachedStart.run(
             directory: region.directory, arguments: arguments, timeoutSeconds: timeout, isHost: true
         ) { _ in }

@@ -10,6 +10,13 @@ struct MachineStart {
     let programs: EnginePrograms
     let logLevel: String
 
+    /// The options that both roles take.
+    var commonArguments: [String] {
+        var arguments = ["--data", region.directory.path, "--log-level", logLevel]
+        for (name, value) in programs.arguments { if let value { arguments += [name, value] } }
+        return arguments
+    }
+
     /// - Parameter isSuccessor: whether this machine has just taken over the region, in which case it steps down if it
     ///   cannot run the region
     func become(_ role: MachineRole, isSuccessor: Bool = false) throws -> Never {
@@ -19,9 +26,7 @@ struct MachineStart {
         case .supervisor(let asBefore): arguments = ["up", "--background"] + asBefore
         }
         if isSuccessor, case .supervisor = role { arguments.append("--successor") }
-        arguments += ["--data", region.directory.path, "--log-level", logLevel]
-        for (name, value) in programs.arguments { if let value { arguments += [name, value] } }
-        try ChildProcess.become(Executable.path(), arguments: arguments)
+        try ChildProcess.become(Executable.path(), arguments: arguments + commonArguments)
     }
 
     /// Has the next role use the shim that this process has installed. The built one may be newer by now, or gone.

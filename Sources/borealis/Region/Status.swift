@@ -31,6 +31,24 @@ struct Status: ParsableCommand {
     private func show(_ report: StatusReport) {
         print("\(report.directory), layout \(report.layout), up \(Terminal.duration(report.uptimeSeconds))")
         if let supervisor = report.supervisor { showSupervisor(supervisor, report.host) }
+        showWarnings(report)
+        print()
+        guard report.host == nil else { return showProcesses(report) }
+        showClusters(report)
+        for cluster in report.clusters { showWarnings(of: cluster, in: report) }
+        if !report.clientLines.isEmpty { print() }
+        for (cluster, lines) in report.clientLines {
+            print("\(cluster):")
+            for line in lines { print("  \(line)") }
+        }
+        if report.clusters.contains(where: { !$0.readers.isEmpty }) { showInstances(report) }
+        print()
+        showNodes(report)
+        print()
+        showProcesses(report)
+    }
+
+    private func showWarnings(_ report: StatusReport) {
         for fault in report.faults { warn("active fault: \(fault)") }
         for trouble in report.network?.troubles ?? [] { warn(trouble) }
         for (zone, trouble) in (report.failedDisks ?? [:]).sorted(by: <) {
@@ -48,8 +66,25 @@ struct Status: ParsableCommand {
         if let supervisor, Executable.differs(from: supervisor) {
             warn("the region is running another build of borealis: to switch, run `borealis down`, then `borealis up`")
         }
-        print()
-        guard report.host == nil else { return showProcesses(report) }
+    }
+
+    private func showWarnings(of cluster: StatusReport.Cluster, in report: StatusReport) {
+        if let reason = cluster.reason { warn("  \(cluster.id): \(reason)") }
+        if let copies = report.copiesUp(of: cluster), copies < Membership.copies {
+            warn("  \(cluster.id): \(copies) of \(Membership.copies) copies are up")
+        }
+        if let trouble = cluster.backupTrouble { warn("  \(cluster.id) is not backed up: \(trouble)") }
+        if let damage = cluster.backupDamage { warn("  backups of \(cluster.id) are \(damage)") }
+        // Users who supply their own key expect all their data to be encrypted under it.
+        for instance in cluster.members where cluster.masterKey != nil && instance.isCacheEncrypted == false {
+            warn("  \(instance.id): its file system cannot encrypt its local cache (ext4: `tune2fs -O encrypt`)")
+        }
+        for endpoint in cluster.endpoints ?? [] {
+            if let reason = endpoint.reason, !endpoint.isListening { warn("  \(endpoint.id): \(reason)") }
+        }
+    }
+
+    private func showClusters(_ report: StatusReport) {
         Terminal.table(
             ["CLUSTER", "ENGINE", "STATUS", "VDL", "EPOCH", "WRITER", "PID", "RESTARTS"],
             report.clusters.map { cluster -> [String] in
@@ -61,35 +96,14 @@ struct Status: ParsableCommand {
                     writer ?? "-", Self.text(cluster.writer?.pid), Self.text(cluster.writer?.restarts),
                 ]
             })
-        for cluster in report.clusters {
-            if let reason = cluster.reason { warn("  \(cluster.id): \(reason)") }
-            if let copies = report.copiesUp(of: cluster), copies < Membership.copies {
-                warn("  \(cluster.id): \(copies) of \(Membership.copies) copies are up")
-            }
-            if let trouble = cluster.backupTrouble { warn("  \(cluster.id) is not backed up: \(trouble)") }
-            if let damage = cluster.backupDamage { warn("  backups of \(cluster.id) are \(damage)") }
-            // Users who supply their own key expect all their data to be encrypted under it.
-            for instance in cluster.members where cluster.masterKey != nil && instance.isCacheEncrypted == false {
-                warn("  \(instance.id): its file system cannot encrypt its local cache (ext4: `tune2fs -O encrypt`)")
-            }
-            for endpoint in cluster.endpoints ?? [] {
-                if let reason = endpoint.reason, !endpoint.isListening { warn("  \(endpoint.id): \(reason)") }
-            }
-        }
-        if !report.clientLines.isEmpty { print() }
-        for (cluster, lines) in report.clientLines {
-            print("\(cluster):")
-            for line in lines { print("  \(line)") }
-        }
-        if report.clusters.contains(where: { !$0.readers.isEmpty }) { showInstances(report) }
-        print()
+    }
+
+    private func showNodes(_ report: StatusReport) {
         Terminal.table(
             ["NODE", "AZ", "STATE", "SCL", "PID", ""],
             report.nodes.map {
                 [$0.id, $0.az, $0.state.rawValue, Self.lsn($0.scl), Self.text($0.pid), $0.reason ?? ""]
             })
-        print()
-        showProcesses(report)
     }
 
     private func showSupervisor(_ address: String, _ host: StatusReport.Host?) {

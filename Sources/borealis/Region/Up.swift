@@ -30,8 +30,7 @@ struct Up: ParsableCommand {
     @OptionGroup(title: "Engine binaries and account") var programs: EnginePrograms
     @Option(help: ArgumentHelp("With --detach: how long to wait for startup.", valueName: "seconds")) var timeout =
         300
-    @Option(help: ArgumentHelp("trace, debug, info, notice, warning or error.", valueName: "level")) var logLevel =
-        "info"
+    @OptionGroup var log: LogOptions
     @Flag(help: "Print the status as JSON once the region accepts connections.") var json = false
     /// In the background stderr is a log, so it needs timestamps and must not contain passwords.
     @Flag(help: ArgumentHelp("Run as the background process of --detach.", visibility: .hidden)) var background = false
@@ -45,9 +44,6 @@ struct Up: ParsableCommand {
         if let text = ProcessInfo.processInfo.environment[MachineMemory.variable], MachineMemory.requested == nil {
             throw ValidationError("\(MachineMemory.variable)=\(text) is not a number of megabytes")
         }
-        guard Logger.Level(rawValue: logLevel) != nil else {
-            throw ValidationError("--log-level \(logLevel) is not a valid log level")
-        }
     }
 
     func run() throws {
@@ -58,12 +54,12 @@ struct Up: ParsableCommand {
     // MARK: - Foreground
 
     private func runForeground() throws {
-        let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
+        let start = MachineStart(region: region, programs: programs, logLevel: log.logLevel)
         if !machines.takeOver, region.directory.isOfHost { try start.become(.host) }
         let signals = SignalWaiter()
         Terminal.bootstrapLogging()
         var logger = Logger(label: "borealis")
-        logger.logLevel = background ? Logger.Level(rawValue: logLevel) ?? .info : .warning
+        logger.logLevel = background ? log.level : .warning
         let supervisor: Supervisor
         do {
             supervisor = try Supervisor(
@@ -166,7 +162,7 @@ struct Up: ParsableCommand {
 
     /// The arguments that repeat this command in the detached process.
     private var foregroundArguments: [String] {
-        var arguments = ["up", "--background", "--data", region.directory.path, "--log-level", logLevel]
+        var arguments = ["up", "--background", "--data", region.directory.path, "--log-level", log.logLevel]
         if machines.takeOver { arguments.append("--take-over") }
         if machines.allowDataLoss { arguments.append("--allow-data-loss") }
         if !clusters.demo { arguments.append("--no-demo") }
@@ -178,7 +174,7 @@ struct Up: ParsableCommand {
     private var options: UpOptions {
         var options = UpOptions(directory: region.directory.path)
         for section in sections { section.apply(to: &options) }
-        options.logLevel = logLevel
+        options.logLevel = log.logLevel
         return options
     }
 }

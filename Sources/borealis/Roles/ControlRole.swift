@@ -8,8 +8,8 @@ internal import Glibc
 internal import Keyring
 internal import Logging
 internal import Region
-internal import StorageNode
 internal import Synchronization
+internal import Threads
 
 /// The control plane process, started by the supervisor. Engines and volumes keep running if it dies.
 struct ControlRole: ParsableCommand {

@@ -422,9 +422,7 @@ struct LocalDataPlane: DataPlane {
     private func perform(
         _ command: ClusterCommand, timeoutSeconds: Int = LocalDataPlane.timeoutSeconds
     ) async throws -> AdminReply {
-        var request = AdminRequest(.cluster)
-        request.cluster = command
-        return try await send(request, timeoutSeconds: timeoutSeconds)
+        try await send(AdminRequest(.cluster, cluster: command), timeoutSeconds: timeoutSeconds)
     }
 
     /// Performs a command that is answered with an address.

@@ -9,6 +9,7 @@ internal import Logging
 internal import Proxy
 internal import Region
 internal import Synchronization
+internal import Threads
 
 /// Runs the connection proxy in front of any PostgreSQL, MariaDB or MySQL servers, or queries running proxies.
 struct ProxyRole: ParsableCommand {

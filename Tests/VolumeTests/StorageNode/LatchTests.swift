@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Foundation
-import StorageNode
 import Testing
+import Threads
 
 @Suite struct LatchTests {
     @Test func `opening a latch releases all current and future waiters`() {

@@ -6,6 +6,7 @@ import StorageNode
 import StorageWire
 import Synchronization
 import Testing
+import Threads
 import VolumeModel
 
 private typealias F = HostFixture

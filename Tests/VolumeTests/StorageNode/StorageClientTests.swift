@@ -10,6 +10,7 @@ import StorageNode
 import StorageWire
 import Synchronization
 import Testing
+import Threads
 import VolumeModel
 
 @Suite struct StorageClientTests {

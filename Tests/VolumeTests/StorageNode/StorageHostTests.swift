@@ -12,6 +12,7 @@ import StorageNode
 import StorageWire
 import Synchronization
 import Testing
+import Threads
 import VolumeModel
 
 /// How a host without a network manages its nodes and pins.

@@ -2,6 +2,7 @@
 
 import StorageNode
 import Testing
+import Threads
 
 @Suite struct WorkerPoolTests {
     /// Opens a latch when the job that holds it is released.

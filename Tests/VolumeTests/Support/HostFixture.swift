@@ -12,6 +12,7 @@ import SegmentCore
 import StorageNode
 import Synchronization
 import Testing
+import Threads
 import VolumeModel
 
 /// A host with nodes a1 and a2 and no network. It cuts a layer for each part as soon as the part is durable.

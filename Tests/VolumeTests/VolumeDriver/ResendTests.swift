@@ -8,6 +8,7 @@ import NIOCore
 import SegmentCore
 import StorageNode
 import Testing
+import Threads
 import VolumeDriver
 import VolumeModel
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Synchronization
-internal import Threads
 
 /// A thread that is started, told to stop, and waited for.
 package final class StoppableThread: Sendable {
