@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import SegmentCore
 internal import VolumeModel
 
 /// The nodes on which a driver may create segments.
@@ -11,11 +12,13 @@ internal import VolumeModel
 /// that no successor exists yet. On that connection, the driver can create nothing that a successor has relied on.
 ///
 /// `Round` numbers the driver's requests to the members: revisions for a writer, epochs for a takeover.
-struct CreationPermits<Round: Sendable>: Sendable {
+struct CreationPermits<Round: Comparable & Sendable>: Sendable {
     private var rounds: [NodeID: Round] = [:]
 
     /// The round that the members must confirm; nil until the node has answered on its current connection.
     subscript(node: NodeID) -> Round? { rounds[node] }
+
+    var newest: Round? { rounds.values.max() }
 
     /// - Parameter next: a round that has not begun
     /// - Returns: false if the node already has a round
@@ -26,4 +29,24 @@ struct CreationPermits<Round: Sendable>: Sendable {
     }
 
     mutating func revoke(_ node: NodeID) { rounds[node] = nil }
+}
+
+/// A writer's round is a revision of group 0's tenure that changes nothing. It need not be decided, so it delays no
+/// change of members.
+extension WriterMachine {
+    func mayCreate(on node: NodeID) -> Bool {
+        !rules.createOnlyWithPermit || permits[node].map(groups[0].rulesOutTakeover) ?? false
+    }
+
+    mutating func requestPermit(for node: NodeID) {
+        if permits.request(node, in: groups[0].tenure.revision + 1) { groups[0].tenure.revision += 1 }
+    }
+
+    /// The requests to the members whose confirmation a permit still needs.
+    var confirmations: [WriterAction] {
+        let group = groups[0]
+        guard let revision = permits.newest, !group.rulesOutTakeover(before: revision) else { return [] }
+        return group.nodes.filter { !$0.isFresh && $0.revision < revision }
+            .map { .install(group.group, $0.node, group.tenure) }
+    }
 }

@@ -120,7 +120,7 @@ public struct RecoveryMachine: Sendable {
         var actions: [RecoveryAction] = []
         switch reply {
         case .report(let report):
-            guard report.promised == epoch, report.claimant == claimant else { return [] }
+            guard report.promised == epoch, report.claimant == claimant, report.isWellFormed else { return [] }
             self.reported(place, node, report, into: &actions)
         case .pushed(let epoch, let end):
             guard epoch == self.epoch else { return [] }

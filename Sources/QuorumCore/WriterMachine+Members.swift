@@ -184,18 +184,4 @@ extension WriterMachine {
         member.isFresh && mayCreate(on: member.node)
             ? .create(group.group, member.node, group.tenure) : .install(group.group, member.node, group.tenure)
     }
-
-    /// See ``CreationPermits``.
-    func mayCreate(on node: NodeID) -> Bool {
-        !rules.createOnlyWithPermit || permits[node].map(groups[0].rulesOutTakeover) ?? false
-    }
-
-    /// Proposes group 0's tenure unchanged, to learn whether its members still follow this writer.
-    mutating func requestPermit(for node: NodeID) -> [WriterAction] {
-        var actions: [WriterAction] = []
-        if permits.request(node, in: groups[0].tenure.revision + 1) {
-            propose(groups[0].tenure, at: 0, .stepped, into: &actions)
-        }
-        return actions
-    }
 }

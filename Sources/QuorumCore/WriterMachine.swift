@@ -223,7 +223,8 @@ public struct WriterMachine: Sendable {
             // Only a segment that has never answered may be made: one that has lost its disk has forgotten its
             // promises.
             guard groups[place].nodes[index].isFresh || !rules.forgetfulNodesStayOut else { return [] }
-            return mayCreate(on: node) ? [.create(group, node, tenure)] : requestPermit(for: node)
+            requestPermit(for: node)
+            return mayCreate(on: node) ? [.create(group, node, tenure)] : []
         case .missing, .malformed: return []
         }
     }
@@ -231,7 +232,7 @@ public struct WriterMachine: Sendable {
     /// Called periodically: resends what may have been lost on the way, and takes the next step of a change.
     public mutating func tick() -> [WriterAction] {
         guard !isFenced else { return [] }
-        var actions: [WriterAction] = []
+        var actions = confirmations
         for place in groups.indices where !groups[place].isIdle {
             let group = groups[place]
             for member in group.nodes where group.awaits(member) { actions.append(propose(to: member, of: group)) }

@@ -179,6 +179,10 @@ public struct SegmentReport: Hashable, Sendable {
         self.headers = headers
         self.lost = lost
     }
+
+    /// Whether a report received from the network is valid. A membership without nodes would be its own quorum, and a
+    /// part that follows itself would make the log endless.
+    public var isWellFormed: Bool { tenure.isWellFormed && headers.allSatisfy { $0.previous < $0.end } }
 }
 
 /// What a segment's host is to do, in order.

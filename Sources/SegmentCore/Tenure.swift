@@ -72,6 +72,7 @@ public struct Tenure: Hashable, Sendable {
     /// Whether a tenure received from the network is valid.
     public var isWellFormed: Bool {
         guard (1...2).contains(membership.sets.count), membership.sets.allSatisfy({ !$0.isEmpty }) else { return false }
+        guard membership.epoch.value < .max / 2 else { return false }
         var last = VolumeEpoch.none
         for truncation in truncations {
             guard truncation.epoch > last, truncation.from <= truncation.bound else { return false }

@@ -208,6 +208,19 @@ import VolumeModel
         #expect(sixNodes.allSatisfy { fleet[$0].retained.map(\.end) == [LSN(10)] })
     }
 
+    @Test func `a report of a membership without nodes is no quorum`() {
+        var machine = RecoveryMachine(
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100,
+            hints: [GroupPlacement(group: .namespace, nodes: sixNodes)])
+        _ = machine.start()
+        let report = SegmentReport(
+            promised: VolumeEpoch(2), claimant: 7,
+            tenure: Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [])),
+            knownVDL: LSN(0), complete: LSN(0), tail: Floor(), headers: [])
+        #expect(machine.replied(group: .namespace, node: sixNodes[0], .report(report)) == [])
+        #expect(machine.decidedVDL == nil)
+    }
+
     /// Zones a and b acknowledged the part before a3 began to replace a2. Both copies in zone b are unreadable.
     @Test func `a takeover waits for a part that was durable before a change of members`() {
         let next = [sixNodes[0], spareNode] + Array(sixNodes[2...])

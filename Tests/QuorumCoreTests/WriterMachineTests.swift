@@ -52,9 +52,11 @@ extension WriterMachine {
     }
 
     /// The nodes answer that they have no segment, and the members of group 0 then confirm the writer.
+    /// - Returns: the actions of the next tick
     mutating func permit(_ nodes: [NodeID], in group: UInt32 = 0, scl: UInt64 = 0) -> [WriterAction] {
         for node in nodes { _ = refused(group: GroupID(group), node: node, .noSegment) }
-        return install(0, membership(of: .namespace)?.nodes ?? [], scl: scl)
+        _ = install(0, membership(of: .namespace)?.nodes ?? [], scl: scl)
+        return tick()
     }
 }
 
@@ -308,6 +310,15 @@ extension WriterMachine {
         #expect(machine.membership(of: .namespace) == old)
     }
 
+    @Test func `a permit that cannot be confirmed does not keep a change from going back`() {
+        var machine = changing()
+        _ = machine.grow()
+        _ = machine.refused(group: GroupID(1), node: sixNodes[1], .noSegment)
+        _ = machine.tick() + machine.install(0, Array(sixNodes.prefix(4)), scl: 10)
+        _ = machine.reverse(group: .namespace)
+        #expect(machine.membership(of: .namespace)?.sets == [sixNodes])
+    }
+
     @Test func `a change is not proposed unless both sets can reach a quorum`() {
         var machine = writer()
         machine.append(10, 0)
@@ -334,6 +345,7 @@ extension WriterMachine {
     func `a member that says it has no segment is not given a new one`(ruleIsOn: Bool) {
         var rules = SafetyRules.all
         rules.forgetfulNodesStayOut = ruleIsOn
+        rules.createOnlyWithPermit = false
         var machine = settled(rules: rules)
         #expect(machine.refused(group: .namespace, node: sixNodes[0], .noSegment).isEmpty == ruleIsOn)
     }

@@ -41,7 +41,12 @@ extension VolumeDriver {
         let hints = [GroupPlacement(group: .namespace, nodes: transport.nodes)]
         let started = bx_monotonic_ns()
         var lastProgress = started
+        func checkIsWanted() throws {
+            if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
+            guard goesOn() else { throw DriverError("the recovery was abandoned") }
+        }
         while true {
+            try checkIsWanted()
             var machine = RecoveryMachine(
                 volume: configuration.volume, epoch: epoch, claimant: UInt64.random(in: 1...UInt64.max),
                 lal: configuration.allocationLimit, hints: hints)
@@ -49,8 +54,6 @@ extension VolumeDriver {
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
             claiming: while true {
-                if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
-                guard goesOn() else { throw DriverError("the recovery was abandoned") }
                 core.withLock { [obstacle = machine.obstacle] in $0.obstacle = obstacle }
                 transport.send(pending.compactMap { command($0, of: machine.epoch, payloads) })
                 for action in pending {
@@ -63,6 +66,9 @@ extension VolumeDriver {
                         core.withLock { $0.isOutbid = true }
                         throw DriverError("another writer has taken the volume")
                     case .lost(let higher):
+                        guard higher.value < .max / 2 else {
+                            throw DriverError("a storage node has promised the impossible epoch \(higher)")
+                        }
                         epoch = max(higher, machine.epoch).next
                         break claiming
                     }
@@ -79,15 +85,17 @@ extension VolumeDriver {
                     }
                 }
                 let now = bx_monotonic_ns()
+                if now - lastProgress > 3_000_000_000 {
+                    lastProgress = now
+                    progress(takeoverProgress)
+                }
+                try checkIsWanted()
+                // Last, so that nothing blocks between the check of a permit and its use.
                 if now - lastTick > 100_000_000 {
                     lastTick = now
                     for node in core.withLock({ exchange(&$0.disconnected, with: []) }) { machine.disconnected(node) }
                     pending += machine.fill(core.withLock { $0.replacements }.vacancies(among: transport.nodes))
                     pending += machine.tick()
-                }
-                if now - lastProgress > 3_000_000_000 {
-                    lastProgress = now
-                    progress(takeoverProgress)
                 }
             }
         }
