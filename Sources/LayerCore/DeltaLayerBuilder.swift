@@ -72,7 +72,7 @@ public struct DeltaLayerBuilder {
         var rest = changes[...]
         while let head = rest.first {
             group.removeAll(keepingCapacity: true)
-            while let change = rest.first, change.lsn == head.lsn, change.key == head.key {
+            while let change = rest.first, change.batch == head.batch, change.lsn == head.lsn, change.key == head.key {
                 group += scan.pieces[change.pieces]
                 rest.removeFirst()
             }

@@ -24,6 +24,7 @@ public struct EntryCursor {
         while true {
             if let next = try BlockEntry.read(chunk, at: offset) {
                 offset += next.bytes.readableBytes
+                if let entry, next.key < entry.key { throw LayerCoreError.badChunk }
                 if next.key < range.lowerBound { continue }
                 entry = next.key <= range.upperBound ? next : nil
                 return

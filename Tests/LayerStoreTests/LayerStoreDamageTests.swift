@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import CBorealis
 import Foundation
 import LayerCore
 import LayerStore
@@ -151,6 +152,20 @@ import VolumeModel
         #expect(throws: LayerStoreError.badManifest("it belongs to another segment")) {
             try openStore(origin.path, identity: .test(GroupID(1)))
         }
+    }
+
+    @Test func `a manifest with impossible contents is refused`() throws {
+        let scratch = Scratch()
+        _ = try prepared(scratch.path)
+        let path = scratch.path + "/MANIFEST"
+        var bytes = Array(try Data(contentsOf: URL(fileURLWithPath: path)).dropLast(4))
+        // The next layer would get the number of an existing one.
+        bytes.replaceSubrange(28..<32, with: [1, 0, 0, 0])
+        let checksum = bytes.withUnsafeBytes { bx_crc32c(0, $0.baseAddress, $0.count) }
+        try Data(bytes + withUnsafeBytes(of: checksum.littleEndian, Array.init)).write(to: URL(fileURLWithPath: path))
+        #expect(throws: LayerStoreError.badManifest("inconsistent layer numbers")) { try openStore(scratch.path) }
+        #expect(truncate(path, 5 << 30) == 0)
+        #expect(throws: LayerStoreError.badManifest("file is too long")) { try openStore(scratch.path) }
     }
 
     /// The manifest may come back, after a transient disk failure or from lost+found.

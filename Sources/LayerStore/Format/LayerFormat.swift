@@ -135,7 +135,7 @@ enum LayerFormat {
         while let (file, block, offset, length, kind, flags, _) = bytes.readMultipleIntegers(
             endianness: .little, as: (UInt64, UInt64, UInt64, UInt32, UInt8, UInt8, UInt16).self)
         {
-            guard let kind = ChunkKind(rawValue: kind), length >= UInt32(Sealer.tagBytes),
+            guard let kind = ChunkKind(rawValue: kind), offset < 1 << 62, length >= UInt32(Sealer.tagBytes),
                 length <= UInt32(PlainChunk.longest + Sealer.tagBytes), let flags = ChunkFlags(decoding: flags)
             else { return nil }
             rows.append(

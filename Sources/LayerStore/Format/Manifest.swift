@@ -88,9 +88,9 @@ struct Manifest: Hashable, Sendable {
 
     init(readingFrom directory: String, on disk: any Disk, _ identity: SegmentID) throws(LayerStoreError) {
         let file = try StoreFile.open("\(directory)/\(Self.name)", on: disk)
-        guard let bytes = try file.read(at: 0, count: Int(try file.length)) else {
-            throw .badManifest("file is truncated")
-        }
+        let length = try file.length
+        guard length < 1 << 30 else { throw .badManifest("file is too long") }
+        guard let bytes = try file.read(at: 0, count: Int(length)) else { throw .badManifest("file is truncated") }
         try self.init(decoding: bytes, identity)
     }
 
@@ -119,6 +119,9 @@ struct Manifest: Hashable, Sendable {
         for _ in 0..<count {
             guard let layer = LayerDescriptor(decoding: &bytes) else { throw .badManifest("malformed layer list") }
             layers.append(layer)
+        }
+        guard Set(layers.map(\.number)).count == layers.count, layers.allSatisfy({ $0.number < numbers }) else {
+            throw .badManifest("inconsistent layer numbers")
         }
         if version > 1 {
             guard let count = bytes.readInteger(endianness: .little, as: UInt32.self),

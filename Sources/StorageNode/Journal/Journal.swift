@@ -258,6 +258,9 @@ package final class Journal {
     ) throws(StorageFailure) {
         closeFile()
         cutOffFailedAppends()
+        guard sequence < .max else {
+            throw StorageFailure("number the next journal file", path: self.path(of: sequence), errno: EOVERFLOW)
+        }
         let next = sequence + 1
         let path = path(of: next)
         try make(path)

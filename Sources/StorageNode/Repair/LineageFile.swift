@@ -24,7 +24,7 @@ struct LineageFile: Equatable {
         }
         guard var bytes = content, bytes.readLittle() == magic,
             let checksum: UInt32 = bytes.readLittle(), checksum == bytes.checksum,
-            let lineage = Lineage(readingFrom: &bytes),
+            let lineage = Lineage(readingFrom: &bytes), lineage.generation(of: lineage.owner) < .max / 2,
             let nodes = bytes.readList({ $0.readLittle(UInt16.self).map { NodeID($0) } })
         else { return nil }
         return LineageFile(lineage: lineage, rolledBack: Set(nodes))

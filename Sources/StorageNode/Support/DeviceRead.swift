@@ -65,6 +65,8 @@ private func readDevice(
     guard fstat(fd, &info) == 0 else { throw StorageFailure("stat", path: path, errno: errno) }
     _ = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED)
     let length = min(count, Int(info.st_size))
+    // A buffer cannot hold more.
+    guard length <= UInt32.max else { throw StorageFailure("read", path: path, errno: EFBIG) }
     var buffer = ByteBuffer()
     buffer.reserveCapacity(length)
     var (most, failures, patches) = (1 << 20, 0, 0)

@@ -149,7 +149,7 @@ final class BatchBuilder {
             Int(head.body_length) <= 2 * Int(BX_WRITE_MAX)
         else { return false }
         let newest = namespace.maximumFileID.value
-        return head.file <= newest || head.file - newest <= Self.idsSkipped
+        return head.file <= newest || head.file < .max && head.file - newest <= Self.idsSkipped
     }
 
     /// Copies the ranges of a write, which the engine could change while they are used.
