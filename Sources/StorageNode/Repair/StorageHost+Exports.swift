@@ -48,15 +48,16 @@ extension StorageHost {
                 guard state.segments[id] === segment, export.description.layeredLSN == segment.machine.floor.lsn,
                     segment.machine.floor.lsn >= atLeast
                 else { return nil }
-                state.lastConnection += 1
-                state.exports[state.lastConnection] = (id, segment.layers, export, bx_monotonic_ns())
+                // Not a counter: a reader may outlive this process, and would get another segment from the next one.
+                let copy = UInt64.random(in: 1...UInt64.max)
+                state.exports[copy] = (id, segment.layers, export, bx_monotonic_ns())
                 // Finished copies are not marked as such, but they receive no more requests.
                 while state.exports.count > Self.exportsMax,
                     let idlest = state.exports.min(by: { $0.value.used < $1.value.used })?.key
                 {
                     state.exports[idlest] = nil
                 }
-                return (state.lastConnection, segment.machine.floor)
+                return (copy, segment.machine.floor)
             }
             guard let (copy, floor) = begun else { continue }
             var answer = ByteBuffer()

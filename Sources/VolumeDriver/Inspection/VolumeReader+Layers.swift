@@ -153,6 +153,7 @@ package struct SegmentCopy: Sendable {
                 .layerContent(copy: number, layer: layer, offset: offset, count: Self.pieceBytes), node: node)
             guard piece.readableBytes > 0 else { throw DriverError("layer \(layer) of \(node) is too short") }
             offset += UInt64(piece.readableBytes)
+            guard offset <= length else { throw DriverError("layer \(layer) of \(node) is too long") }
             try take(piece)
         }
     }

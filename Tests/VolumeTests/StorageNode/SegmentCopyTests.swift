@@ -92,6 +92,21 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a copy's number means nothing to another process`() throws {
+        var numbers: Set<UInt64?> = []
+        for _ in 1...2 {
+            try F.run { fixture in
+                fixture.install([F.a1], on: F.a1)
+                let end = try fixture.append(1, after: .zero, to: [F.a1])
+                try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+                var answer = try fixture.host.answer(
+                    .layers(volume: F.volume, group: fixture.group, node: F.a1, atLeast: end))
+                numbers.insert(answer.readInteger(endianness: .little))
+            }
+        }
+        #expect(numbers.count == 2)
+    }
+
     @Test func `stopping a host waits for a copy that is writing a layer`() throws {
         let hasBegun = Latch()
         let isWriting = Mutex(false)
