@@ -12,9 +12,12 @@ extension RestorePoint {
     /// missing, or none if the log was idle by then.
     ///
     /// - Parameter timeline: the volume's, starting before `from`
-    package func place(of moment: UInt64, in timeline: [TimelinePoint]) -> LSN {
-        guard moment < time else { return LSN(lsn) }
-        return max(timeline.place(of: moment, before: LSN(lsn)) ?? LSN(from), LSN(from))
+    /// - Returns: nil if the point has been made again since the moment was chosen, and no longer reaches back to it
+    package func place(of moment: UInt64, in timeline: [TimelinePoint]) -> LSN? {
+        // A later moment was chosen before the clock was set back.
+        guard moment != time else { return LSN(lsn) }
+        if let found = timeline.place(of: moment, before: LSN(lsn)), found >= LSN(from) { return found }
+        return moment >= fromTime ? LSN(from) : nil
     }
 
     /// Records the time of a backup, given when `from` was written. That is later if the clock was set back.

@@ -179,7 +179,7 @@ package final class VolumeBackup: Sendable {
         }
         // The upload may take hours. This LSN must stay readable while the storage nodes merge layers.
         let groups = try reader.holding(tail.lsn, as: Self.leaseHolder) {
-            try archive(tail, after: last, reader, &state.unfinished, progress)
+            try archive(tail, after: last, as: state.owner, reader, &state.unfinished, progress)
         }
         let first = last?.first ?? tail.lsn.value
         let oldest = LSN(groups.reduce(first) { max($0, $1.from) })
@@ -196,15 +196,21 @@ package final class VolumeBackup: Sendable {
             point.from = found.lsn.value
             point.date(time, from: found.microseconds)
         }
-        // If another region claimed the volume or the store was emptied meanwhile, this point's objects may be gone.
-        guard try catalog.owner(of: volume) == state.owner else { throw modifiedExternally }
+        try check(owner: state.owner)
         try catalog.save(point, of: volume)
         return point
     }
 
+    /// Call it before each write. A new owner gives its own objects the same names, and in a store that was emptied,
+    /// earlier uploads are gone.
+    private func check(owner: String?) throws {
+        guard try catalog.owner(of: volume) == owner else { throw modifiedExternally }
+    }
+
     /// Uploads the missing layers of each group.
     private func archive(
-        _ tail: VolumeTail, after last: RestorePoint?, _ reader: VolumeReader, _ unfinished: inout UnfinishedBackup,
+        _ tail: VolumeTail, after last: RestorePoint?, as owner: String?, _ reader: VolumeReader,
+        _ unfinished: inout UnfinishedBackup,
         _ progress: (UInt64) -> Void
     ) throws -> [RestorePoint.Group] {
         let known = unfinished.newestGroups(after: last)
@@ -226,10 +232,11 @@ package final class VolumeBackup: Sendable {
                 try unfinished.segments.removeValue(forKey: group)
                 ?? catalog.salvage(group, of: volume, from: before).segment
             do {
-                try copy(group, upTo: end, keeping: tail.lsn, reader, &segment) {
+                try copy(group, upTo: end, keeping: tail.lsn, as: owner, reader, &segment) {
                     sent += $0
                     progress(sent)
                 }
+                try check(owner: owner)
                 try save(segment, of: group, at: tail.lsn)
             } catch {
                 unfinished.segments[group] = segment
@@ -292,7 +299,8 @@ package final class VolumeBackup: Sendable {
     }
 
     private func copy(
-        _ group: GroupID, upTo end: LSN, keeping lsn: LSN, _ reader: VolumeReader, _ segment: inout ArchivedSegment,
+        _ group: GroupID, upTo end: LSN, keeping lsn: LSN, as owner: String?, _ reader: VolumeReader,
+        _ segment: inout ArchivedSegment,
         sent: (UInt64) -> Void
     ) throws {
         var failures = 0
@@ -308,12 +316,14 @@ package final class VolumeBackup: Sendable {
                     let bytes = try writer.finish()
                     let file = "\(staging)/\(ArchivedSegment.fileName(number))"
                     defer { try? FileManager.default.removeItem(atPath: file) }
+                    try check(owner: owner)
                     try catalog.store.put(BackupCatalog.name(volume, group, layer: number), file: file)
                     sent(bytes)
                     failures = 0
                     return bytes
                 }
             } catch {
+                try check(owner: owner)
                 // The node's layer may be damaged.
                 if !hasRead, reader.avoid(copy.node) { continue }
                 // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry

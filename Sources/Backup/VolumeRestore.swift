@@ -92,7 +92,10 @@ package struct VolumeRestore {
             throw ObjectStoreError("the restore point has no files", remedy: "choose another time or snapshot")
         }
         let timeline = try first.timeline(tail: TailIndex())
-        let lsn = source.time.map { point.place(of: $0, in: timeline) } ?? LSN(point.lsn)
+        guard let lsn = point.place(of: source.time ?? point.time, in: timeline) else {
+            throw ObjectStoreError(
+                "the backups no longer reach back to that time", remedy: "choose another time or snapshot")
+        }
         let namespace = try first.namespace(at: lsn, tail: TailIndex())
         progress("writing the files as of \(lsn)")
         try write(namespace, at: lsn, stores, into: root, as: owner, progress)

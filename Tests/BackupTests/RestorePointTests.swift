@@ -71,6 +71,16 @@ import VolumeModel
         #expect(point.place(of: UInt64(seconds * 1_000_000), in: Self.rested) == LSN(end))
     }
 
+    @Test func `a moment keeps its place when the clock is set back and its point is dated again`() throws {
+        let point = try Self.point(200, 450, times: 11_000_000...15_000_000)
+        #expect(point.place(of: 20_500_000, in: Self.rested) == LSN(300))
+    }
+
+    @Test func `a moment before a point's history has no place`() throws {
+        let point = try Self.point(400, 450, times: 21_000_000...30_000_000)
+        #expect(point.place(of: 11_500_000, in: Self.rested) == nil)
+    }
+
     @Test func `after the clock is set back, an ambiguous time means its latest occurrence`() throws {
         let point = try Self.point(100, 500, times: 50_000_000...60_000_000)
         let timeline = Self.timeline([55: 100, 56: 200, 50: 300, 55: 400])

@@ -139,12 +139,12 @@ extension Backups {
             let needed = moment.map { Array(RestorePoint.needed(points, since: $0)) } ?? []
             // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
             let origins = try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin)
+                .filter { $0.volume == "\(volume)" }
             return try state.withLock { state in
                 // A snapshot is listed here before its pin is released.
                 guard let snapshots = state.snapshots?.values else { throw unread }
-                let named =
-                    origins.filter { $0.volume == "\(volume)" }.map(\.point)
-                    + snapshots.filter { $0.volume == "\(volume)" }.map(\.lsn)
+                let saved = snapshots.filter { $0.volume == "\(volume)" }.map(\.lsn)
+                let named = origins.map(\.point) + saved
                 var known = state.volumes[volume] ?? Volume()
                 known.pins.removeAll { $0.until < .now }
                 let all = Set(points.map(\.lsn))
@@ -153,7 +153,9 @@ extension Backups {
                 known.doomed = all.subtracting(kept)
                 state.volumes[volume] = known
                 // A lost restore point keeps all objects, which must not defeat a cleanup for lack of space.
-                return onlyNewest ? kept : kept.union(named)
+                guard !onlyNewest else { return kept }
+                // A restore that was requested before `--backups` changed may still read from the former store.
+                return kept.union(origins.filter { $0.store == store.address }.map(\.point) + saved)
             }
         }
         defer { state.withLock { $0.volumes[volume]?.doomed = [] } }

@@ -94,7 +94,11 @@ extension Backups {
         if let other, other.volume != snapshot.volume {
             throw RegionError("another region has created a snapshot named \(name)", remedy: "choose another name")
         }
-        if other == nil { try catalog.save(snapshot) }
+        do { if other == nil { try catalog.save(snapshot) } } catch {
+            // It may have been stored all the same. This pin outlasts a cleanup that does not know of it.
+            if let volume = VolumeID(text: snapshot.volume) { _ = try? pin(snapshot.lsn, of: volume) }
+            throw error
+        }
         state.withLock { state in
             state.snapshots?[name] = other ?? snapshot
             state.requests[name] = nil

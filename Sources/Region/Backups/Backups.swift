@@ -186,7 +186,11 @@ final class Backups: Sendable {
                 throw RegionError("there is no restore point of \(cluster.id)", remedy: "try again")
             }
             let isUntidy = state.withLock { state in
-                if isPinned { state.volumes[id]?.pin(newest.lsn) }
+                if isPinned {
+                    // A cleanup that is still running may have removed an earlier point at this LSN.
+                    state.volumes[id]?.doomed.remove(newest.lsn)
+                    state.volumes[id]?.pin(newest.lsn)
+                }
                 return state.volumes[id]?.complete(points, began: began) == true
             }
             if isUntidy { leftovers.signal() }

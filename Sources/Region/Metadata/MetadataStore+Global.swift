@@ -19,7 +19,8 @@ extension MetadataStore {
     func beginAnew(_ cluster: ClusterRecord, on volume: VolumeRecord, savingOld: Bool) throws {
         try write { db in
             try Self.retire(volumeOf: cluster.id, keepingBackups: cluster.backupDays, db)
-            try db.execute(sql: "UPDATE cluster SET state = 'creating' WHERE id = ?", arguments: [cluster.id])
+            try db.execute(
+                sql: "UPDATE cluster SET state = 'creating', origin = NULL WHERE id = ?", arguments: [cluster.id])
             try Self.replaceVolume(of: cluster.id, with: volume, db)
             guard savingOld else { return }
             try db.execute(

@@ -246,6 +246,23 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
+    @Test func `a backup stops uploading once another region has claimed the volume`() throws {
+        try run { fixture, ring in
+            _ = try Self.take(["1"], fixture, &ring)
+            ring.write("2", to: 1)
+            try Self.settle(fixture, ring)
+            let before = try fixture.store.list("\(Self.volume)/")
+            // The backup reads the previous manifest after it has claimed the volume.
+            fixture.store.onNextManifest = {
+                var note = fixture.note
+                note.region = "successor"
+                try fixture.catalog.save(note, of: Self.volume)
+            }
+            #expect(throws: ObjectStoreError.self) { try fixture.take() }
+            #expect(try fixture.store.list("\(Self.volume)/") == before)
+        }
+    }
+
     @Test func `a backup does not list the layers that only old restore points use`() throws {
         try run { fixture, ring in
             _ = try Self.take(["1"], fixture, &ring)
