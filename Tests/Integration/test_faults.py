@@ -257,7 +257,8 @@ def test_a_lone_writer_takes_its_volume_back_from_an_intruder(region, bank):
     path.write_text(json.dumps(settings))
     before = region.cluster()["epoch"]
     with subprocess.Popen(["timeout", "120", region.program, "instance", "--config", path], stderr=subprocess.PIPE, text=True) as intruder:
-        assert any("started" in line and "program" in line for line in intruder.stderr)
+        # It has taken the volume by either line. No supervisor would confirm a slow attach.
+        assert any("started" in line and "program" in line or "to confirm" in line for line in intruder.stderr)
         intruder.terminate()
     bank.resume()
     bank.wait_for_commits(20)
@@ -283,14 +284,45 @@ def test_crash_during_an_outage(region, bank):
 
 
 @pytest.mark.long
+def test_a_writer_that_was_slow_to_attach_waits_for_the_supervisor(make_region):
+    """It may have been replaced meanwhile, and only the supervisor knows."""
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    zones = [region.process("storage-b"), region.process("storage-c")]
+    supervisor = region.process("supervisor")
+
+    def writer():
+        return region.ask({"command": "instances"}, role="instance-demo-1")["process"]["instances"][0]
+    try:
+        for pid in zones:
+            kill(pid, signal.SIGSTOP)
+        kill(region.process("instance-demo-1"))
+        region.wait_reason("taking over: needs answers from 4 of 6 nodes")
+        kill(supervisor, signal.SIGSTOP)
+        until("the attach has been slow", lambda: writer()["watch"].get("answeringMilliseconds", 0) > 3000)
+        for pid in zones:
+            kill(pid, signal.SIGCONT)
+        until("the writer asks for its role", lambda: writer()["watch"].get("isFenced") or writer().get("enginePid"))
+        assert not writer().get("enginePid")
+    finally:
+        for pid in [*zones, supervisor]:
+            kill(pid, signal.SIGCONT)
+    region.wait_available()
+
+
+@pytest.mark.long
 def test_a_fault_without_a_target_is_refused(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
     for node in "a1", "b1", "c1":
         region.fault("kill-node", node)
     refuse(region, "corrupt", "a1", command="fault", says="a1 is stopped")
-    kill(region.status()["nodes"][0]["pid"])
-    region.wait("the writer waits to attach", lambda status: region.cluster(status)["status"] == "attaching")
+    # An engine that leaves no unfinished writes is restarted without a takeover. The restarted one does leave some.
+    region.fault("crash-writer")
+    region.wait("the new engine's writes wait", lambda status: "commits wait" in region.cluster(status).get("reason", "")
+                and region.cluster(status)["writer"].get("pid"))
+    region.fault("crash-writer")
+    region.wait_reason("taking over: needs answers from 4 of 6 nodes")
     refuse(region, "freeze-writer", command="fault", says="no engine running")
     assert "freeze-writer" not in str(region.status()["faults"])
     region.heal()

@@ -97,7 +97,7 @@ package struct WatchFacts: Codable, Sendable, Equatable {
     package var deafMilliseconds: Int?
     /// Writer: the newest position of the stream that was durable when the volume was durable up to `vdl`.
     package var mark: StreamMark?
-    /// True while it waits for permission to take the volume back from another writer, else nil.
+    /// True while it waits for permission to use a volume that another writer may have had, else nil.
     package var isFenced: Bool?
 }
 

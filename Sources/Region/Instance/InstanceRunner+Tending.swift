@@ -363,7 +363,7 @@ extension InstanceRunner {
     /// Gives the supervisor time to promote another instance. The supervisor then stops this one or, if there is no
     /// candidate, resends its settings.
     ///
-    /// - Parameter isFenced: whether another writer has taken the volume. Taking it back requires approval from the
+    /// - Parameter isFenced: whether another writer may have had the volume. Using it then requires approval from the
     ///   supervisor, which may be unreachable for a long time
     func awaitVerdict(isFenced: Bool = false) {
         guard role.part == .writer else { return }
@@ -378,6 +378,18 @@ extension InstanceRunner {
             let isAlone = !isFenced && engine.settings.replication?.hasReaders != true
             return isAlone || isStopping || state.withLock { $0.tending.mayGoOn }
         }
+    }
+
+    /// A writer that was slow to attach may have been cut off and replaced meanwhile, and its cluster may even have moved
+    /// to another volume. A first attach outbids every other driver, so no epoch would tell it.
+    func confirmRole(after attaching: Duration) {
+        let limit = Duration.milliseconds(FailoverPolicy.silenceLimitMilliseconds / 2)
+        guard role.part == .writer, attaching > limit else { return }
+        let text = "waiting for the supervisor to confirm that this is still the writer"
+        logger.info("\(text)", metadata: ["instance": "\(role.id)"])
+        state.withLock { $0.progress = text }
+        awaitVerdict(isFenced: true)
+        state.withLock { $0.progress = nil }
     }
 
     // MARK: - Facts

@@ -328,6 +328,7 @@ package final class InstanceRunner: Sendable {
 
     /// From attach to detach. Returns when the instance stops or its cache is to be dropped; throws to trigger a retry.
     private func runAttachment() throws {
+        let began = ContinuousClock.now
         ensureResponder()
         if role.mayCreate, try Milestone.volumeFilled.isReached(by: role) { state.withLock { $0.created = true } }
         enter(.attaching)
@@ -361,6 +362,8 @@ package final class InstanceRunner: Sendable {
                 awaitVerdict(isFenced: true)
             }
         }
+        confirmRole(after: began.duration(to: .now))
+        guard !isStopping else { return }
         try keepEngineRunning(on: fillIfNeeded(attachment, driver), driver)
     }
 

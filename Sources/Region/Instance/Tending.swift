@@ -47,7 +47,7 @@ struct Tending {
     var isRestarting = false
     /// The supervisor has no replacement for this instance, so the engine may restart.
     var mayGoOn = false
-    /// Another writer has taken the volume, and this one is waiting for a verdict.
+    /// Another writer has had the volume, or may have, and this one is waiting for a verdict.
     var isFenced = false
 
     mutating func takeNews() -> Bool {
