@@ -92,6 +92,15 @@ import Testing
         #expect(try text("keys/ring") == "newer")
     }
 
+    @Test func `a process does not get settings that later ones have overtaken`() throws {
+        let receiver = ParcelReceiver(DataDirectory(path: "/nowhere"), logger: Logger(label: "test"))
+        var applied: [Int] = []
+        for (number, role) in [(2, "instance-a"), (1, "instance-a"), (0, "instance-b"), (3, "instance-a")] {
+            try? receiver.apply(Parcel.Stamp(start: .none, number: number), to: role) { applied.append(number) }
+        }
+        #expect(applied == [2, 0, 3])
+    }
+
     @Test func `a host keeps a key ring that has keys which the supervisor's lacks`() throws {
         let directory = DataDirectory(path: FileManager.default.temporaryDirectory.path + "/parcel-\(UUID())")
         defer { try? FileManager.default.removeItem(atPath: directory.path) }

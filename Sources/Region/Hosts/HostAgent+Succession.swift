@@ -61,8 +61,13 @@ extension HostAgent {
     func grant(_ claim: Succession.Claim) throws {
         let copies = MetadataCopies(directory: directory, logger: logger)
         // A damaged copy may have been the newest, so the others count only if the operator accepts a loss.
-        let own: Knowledge? = claim.allowsDataLoss ? copies.newest()?.knowledge : (try? copies.knowledge())
-        try promise { try $0.grant(claim, knowing: own ?? Knowledge.none) }
+        func knowledge() -> Knowledge {
+            (claim.allowsDataLoss ? copies.newest()?.knowledge : try? copies.knowledge()) ?? Knowledge.none
+        }
+        let own = knowledge()
+        try promise { try $0.grant(claim, knowing: own) }
+        // A copy may have been acknowledged just before the promise.
+        if knowledge() > claim.knowledge { throw Succession.Refusal.knowsMore }
         logger.notice("this host follows a new supervisor", metadata: ["address": "\(claim.term.holder)"])
     }
 

@@ -262,6 +262,7 @@ package final class HostAgent: Sendable {
     /// Handles a request from the region's supervisor or from a candidate to succeed it.
     private func answer(_ request: AdminRequest, emit: (AdminReply) -> Bool) throws -> AdminReply {
         var reply = AdminReply(ok: true)
+        let deadline = request.timeoutSeconds.map { ContinuousClock.now + .seconds(min($0, 3600)) }
         do {
             switch (request.term, request.order) {
             case (let term?, _):
@@ -283,7 +284,7 @@ package final class HostAgent: Sendable {
                 reply.activity = try machine.activity(of: id, without: request.done ?? [])
             case (.host, .report?): reply.copy = copy.withLock { $0 }
             case (.host, let command?):
-                reply.count = try perform(command, request.parcel)
+                reply.count = try perform(command, request.parcel, by: deadline)
                 reply.report = report()
             default: throw Self.unclear
             }
@@ -333,14 +334,17 @@ package final class HostAgent: Sendable {
         return settings
     }
 
+    /// - Parameter deadline: when the sender gives up
     /// - Returns: for `signalEngine`, the number of processes signalled
-    private func perform(_ command: AgentCommand, _ parcel: Parcel?) throws -> Int? {
+    private func perform(_ command: AgentCommand, _ parcel: Parcel?, by deadline: ContinuousClock.Instant?) throws
+        -> Int?
+    {
         switch command {
         case .run(let settings, let isAnew):
             guard let parcel else { throw Self.unclear }
             var own = settings.relocated(from: parcel.directory, to: directory)
             own.instances = try settings.instances.map { try adapt($0, from: parcel.directory) }
-            try run(own, isAnew: isAnew)
+            try parcels.apply(parcel.stamp, to: own.role) { try run(own, isAnew: isAnew, by: deadline) }
         case .end(let role, let seconds):
             guard let keeper = children.withLock({ $0[role] }) else { return nil }
             // Otherwise the process would start with the host. An instance's settings are still needed for its cleanup.
@@ -367,11 +371,15 @@ package final class HostAgent: Sendable {
         return nil
     }
 
-    private func run(_ settings: RoleConfiguration, isAnew: Bool) throws {
+    private func run(_ settings: RoleConfiguration, isAnew: Bool, by deadline: ContinuousClock.Instant?) throws {
         let file = directory.configuration(settings.role)
         let known = try? RoleConfiguration.load(file)
         if let storage = settings.storage { try directory.make(storage.directory, mode: 0o700) }
         try ConfigurationFile.save(settings, to: file)
+        // While the disk hung, the supervisor may have ended the process, and moved its cluster to another volume.
+        if let deadline, deadline < .now, children.withLock({ $0[settings.role] }) == nil {
+            throw RegionError("the request has expired", remedy: "try again")
+        }
         let (keeper, isNew) = keep(settings.role)
         keeper.release()
         permitRestart(of: settings.role)

@@ -17,7 +17,7 @@ package final class ParcelReceiver: Sendable {
 
     private let directory: DataDirectory
     private let logger: Logger
-    /// By relative path. Memory suffices, since no request outlives this process.
+    /// By path. Memory suffices, since no request outlives this process.
     private let versions = Mutex<[String: Version]>([:])
 
     package init(_ directory: DataDirectory, logger: Logger) {
@@ -41,6 +41,15 @@ package final class ParcelReceiver: Sendable {
                 try write(content, to: "\(directory.path)/\(place)")
                 stamp = parcel.stamp
             }
+        }
+    }
+
+    /// Runs `body`, which applies the settings that came with a parcel, unless later ones have overtaken them.
+    package func apply(_ new: Parcel.Stamp, to role: String, _ body: () throws -> Void) throws {
+        try version(of: directory.configuration(role)).stamp.withLock { stamp in
+            if let stamp, stamp > new { throw RegionError("\(role) has later settings", remedy: "try again") }
+            stamp = new
+            try body()
         }
     }
 
