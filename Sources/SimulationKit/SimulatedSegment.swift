@@ -81,6 +81,17 @@ final class SimulatedSegment {
             .contains { if case .batch = $0.record { true } else { false } }
     }
 
+    /// Its tenure, and those to which a crash may set it back.
+    var possibleTenures: [Tenure] {
+        var tenures: [Tenure] = []
+        for index in journal.indices.reversed() {
+            guard case .tenure(let tenure) = journal[index].record else { continue }
+            tenures.append(tenure)
+            if index < flushed { break }
+        }
+        return tenures
+    }
+
     /// Simulates a power failure in which only some of the unflushed records reached the disk.
     /// - Parameter kept: their positions among the unflushed ones, ascending
     func crash(keeping kept: [Int]) {

@@ -239,9 +239,9 @@ extension Simulation {
     func memberships(of group: GroupID) -> [[NodeID]] {
         var sets: [[NodeID]] = []
         for node in nodes {
-            guard let segment = node.segments[Int(group.value)] else { continue }
-            for set in segment.machine.membership.sets where !sets.contains(set) && segment.machine.isMember {
-                sets.append(set)
+            for membership in node.segments[Int(group.value)]?.possibleTenures.map(\.membership) ?? []
+            where membership.nodes.contains(node.id) {
+                for set in membership.sets where !sets.contains(set) { sets.append(set) }
             }
         }
         for driver in drivers where driver.epoch >= oracle.newestDecided {

@@ -7,7 +7,6 @@ import NIOCore
 import NamespaceCore
 import Synchronization
 import Testing
-import Threads
 import VolumeModel
 
 /// A crash or a failing disk at every step of a cut and of a compaction.
