@@ -27,6 +27,15 @@ import Testing
         #expect(ports.max() == address.firstEnginePort)
     }
 
+    @Test func `a late report of a host's former process is stale`() throws {
+        func report(_ number: Int, of incarnation: Int) throws -> HostReport {
+            let text = #"{"number": \#(number), "incarnation": \#(incarnation), "processes": [], "instances": {}}"#
+            return try JSONDecoder().decode(HostReport.self, from: Data(text.utf8))
+        }
+        #expect(try report(2, of: 7).follows(report(1, of: 7)))
+        #expect(try !report(9000, of: 6).follows(report(1, of: 7)))
+    }
+
     @Test func `a damaged vote is not mistaken for no vote`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/vote-\(UUID())"
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)

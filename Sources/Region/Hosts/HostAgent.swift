@@ -35,6 +35,7 @@ package final class HostAgent: Sendable {
     private let children = Mutex<[String: any RoleKeeper]>([:])
     private let started = ContinuousClock.now
     private let reports = Atomic<UInt64>(0)
+    private let incarnation = UInt64.random(in: .min ... .max)
     let standing: Mutex<Standing>
     /// The endpoint process's latest report.
     let endpointReport = Mutex<EndpointReport?>(nil)
@@ -425,7 +426,7 @@ package final class HostAgent: Sendable {
 
     private func report() -> HostReport {
         var report = HostReport(
-            number: reports.add(1, ordering: .relaxed).newValue,
+            number: reports.add(1, ordering: .relaxed).newValue, incarnation: incarnation,
             processes: keepers.map { keeper in
                 HostReport.Process(
                     role: keeper.role, pid: keeper.pid, restarts: keeper.restarts, residentBytes: keeper.residentBytes,

@@ -62,6 +62,8 @@ package struct HostReport: Codable, Sendable {
 
     /// Increases with each report during the life of the host process.
     package var number: UInt64
+    /// Identifies the host process. Nil from older builds.
+    package var incarnation: UInt64?
     package var processes: [Process]
     /// The instances that have a directory on the host, each with the volume that it has filled (empty if none).
     package var instances: [String: String]
@@ -71,4 +73,9 @@ package struct HostReport: Codable, Sendable {
     package var endpoints: EndpointReport?
     /// Nil while the host's disk works.
     package var disk: DiskTrouble?
+
+    /// Whether this is a later report of the same host process.
+    package func follows(_ other: HostReport?) -> Bool {
+        other.map { incarnation == $0.incarnation && number > $0.number } ?? false
+    }
 }

@@ -76,8 +76,8 @@ final class RemoteMachine: Machine {
         state.withLock { state in
             if isNew {
                 state.contacts += 1
-            } else if report.number <= state.report?.number ?? .max {
-                // The report is stale: the reply to a command overtook it, or the host is lost again.
+            } else if !report.follows(state.report) {
+                // The report is stale: another has overtaken it, or the host has been lost or restarted since.
                 return
             }
             state.report = report
