@@ -13,6 +13,8 @@ BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864:gli
 # scripts/compile chooses which libraries to optimize. The linker would then look for Swift's runtime beside that script.
 RUNTIME := $$($(SWIFT) -print-target-info | sed -nE 's/.*"runtimeResourcePath": "(.*)".*/\1/p')
 BUILD += -Xswiftc -driver-use-frontend-path -Xswiftc "$(CURDIR)/scripts/compile" -Xswiftc -resource-dir -Xswiftc "$(RUNTIME)"
+# Without this, a target could import any other that happens to be built already.
+BUILD += --explicit-target-dependency-import-check error
 # BoringSSL is the only C++, and line numbers are enough for its backtraces.
 BUILD += -Xcxx -gline-tables-only
 # A third of its compile time would go to parsing the same standard headers.

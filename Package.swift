@@ -230,7 +230,7 @@ let package = Package(
             name: "RegionTests",
             dependencies: [
                 "CBorealis", "COpenSSL", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode", "VolumeDriver",
-                "VolumeModel", "Files", crypto, memoryLogging, logging, x509,
+                "VolumeModel", "Files", "Threads", crypto, memoryLogging, logging, x509,
             ]),
         // The driver's tests run real storage nodes, so the two share a target and its fixtures.
         .testTarget(
