@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import signal
 import socket
 import subprocess
 import urllib.parse
@@ -14,7 +15,7 @@ from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
 from harness.image import Image, region_on_image
 from harness.lan import ADDRESSES, broken_link, inside, machines_on_network, network, set_link
-from harness.region import until
+from harness.region import kill, until
 from maria_commits import SCHEMA, MariaCommitter
 
 pytestmark = pytest.mark.long
@@ -58,7 +59,8 @@ def instance_in(region, zone):
 
 def url_through(machines, zone):
     url = urllib.parse.urlsplit(machines.region.url)
-    return url._replace(netloc=f"{url.username}:{url.password}@{ADDRESSES[zone]}:{machines.region.port}").geturl()
+    port = machines.by_zone["a"].port
+    return url._replace(netloc=f"{url.username}:{url.password}@{ADDRESSES[zone]}:{port}").geturl()
 
 
 @contextlib.contextmanager
@@ -80,6 +82,13 @@ def commits_through(machines, zone, engine="postgres"):
         committer.check(connection)
 
 
+def wait_for_successor(machines):
+    """Waits until a host has taken the region over from zone a, and has replaced the writer there."""
+    machines.region = until("a host has taken over", lambda: next(
+        (machines.by_zone[zone] for zone in "bc" if "host" not in (machines.by_zone[zone].status() or ["host"])), None))
+    wait_writer_other_than(machines.region, "demo-1")
+
+
 def is_listening(machines, zone):
     with socket.socket() as probe:
         return probe.connect_ex((ADDRESSES[zone], machines.region.port)) == 0
@@ -90,9 +99,7 @@ def test_the_disk_of_the_supervisor_fails(start, fault):
     machines = start(writer="a")
     with commits_through(machines, "c") as committer:
         fault(machines.disks["a"])
-        machines.region = until("a host has taken over", lambda: next(
-            (machines.by_zone[zone] for zone in "bc" if "host" not in (machines.by_zone[zone].status() or ["host"])), None))
-        wait_writer_other_than(machines.region, "demo-1")
+        wait_for_successor(machines)
         committer.wait(20)
         if fault is not Image.cut_power:
             machines.disks["a"].repair()
@@ -219,6 +226,26 @@ def test_a_writer_that_knows_of_no_reader_yields_to_its_successor(start):
         with commits_through(machines, "a") as committer:
             committer.wait(200)
         assert region.cluster()["epoch"] == epoch
+
+
+def test_a_superseded_supervisor_does_not_let_its_writer_take_the_volume_back(start):
+    """When its machine returns, the storage nodes answer it, but nobody tells it of its successor."""
+    machines = start(writer="a")
+    log = machines.region.directory / "logs/instance-demo-1.log"
+    with contextlib.ExitStack() as repairs:
+        repairs.callback(set_link, "a", "up")
+        set_link("a", "down")
+        wait_for_successor(machines)
+        cluster = machines.region.cluster()
+        with commits_through(machines, cluster["writer"]["az"]) as committer:
+            for pid in [machines.by_zone[zone].supervisor() for zone in "bc"]:
+                repairs.callback(kill, pid, signal.SIGCONT)
+                kill(pid, signal.SIGSTOP)
+            set_link("a", "up")
+            until("the old writer is fenced", lambda: "another writer" in log.read_text())
+            committer.wait(200)
+    machines.agreed_supervisor()
+    assert wait_all(machines.region, 3)["epoch"] == cluster["epoch"]
 
 
 @pytest.mark.parametrize("engine", CLIENTS)
