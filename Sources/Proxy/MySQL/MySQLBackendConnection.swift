@@ -10,11 +10,13 @@ import ProxyCore
 /// What the clients of one MySQL pool share.
 final class MySQLPoolCommon: Initialisable {
     let registry = MySQLStatementRegistry()
-    /// Databases that a server recently allowed this user to use, so that a login can skip the check.
+    /// Databases that a server allowed this user to use, and when, so that a login can skip the check.
     private var databases: [String: Int64] = [:]
 
-    func knows(_ database: String, now: Int64) -> Bool {
-        databases[database].map { now - $0 < 10_000_000_000 } ?? false
+    /// - Parameter isBusy: whether another check would wait behind other clients, in which case an old answer will do.
+    ///   The server checks access again whenever a backend changes to the database
+    func knows(_ database: String, now: Int64, isBusy: Bool) -> Bool {
+        databases[database].map { isBusy || now - $0 < 10_000_000_000 } ?? false
     }
 
     func learn(_ database: String, now: Int64) {

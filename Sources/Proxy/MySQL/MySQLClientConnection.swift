@@ -206,8 +206,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
         session.onStatement = statementLog()
         self.session = session
-        let knowsDatabase = settings.content.database.map { pool.common.knows($0, now: Uptime.now()) } ?? true
-        if knowsDatabase, group.shared.wasAccepted(known) { return sendWelcome() }
+        let knowsDatabase = settings.content.database.map {
+            pool.common.knows($0, now: Uptime.now(), isBusy: pool.isBusy)
+        }
+        if knowsDatabase ?? true, group.shared.wasAccepted(known) { return sendWelcome() }
         isWelcoming = true
         isWaiting = true
         borrow(from: pool, settings: settings)
@@ -490,6 +492,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         if error.code == 1049 || error.code == 1044, session.settings.content.database != nil {
             // The database is dropped or inaccessible: continue without one, as the server would.
             session.forgetDatabase()
+            pool?.common.forgetDatabases()
             move()
             return drive()
         }

@@ -108,6 +108,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         return found
     }
+    /// Whether all open connections are lent, so that a request may have to wait for another client.
+    var isBusy: Bool { machine.idleCount == 0 && machine.leased > 0 }
     /// False while the reader pool has connections: only this pool's registry identifies the statements prepared there.
     var isUnused: Bool {
         clients == 0 && connections.isEmpty && (!knowsReaders || readers.connections.isEmpty)
