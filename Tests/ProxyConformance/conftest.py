@@ -10,7 +10,7 @@ import psycopg
 import pytest
 
 import mariadb_cluster
-from proxied import Proxied, free_port, install, until
+from proxied import CLIENTS, Proxied, free_port, install, tracked, until
 
 pytest_plugins = ["harness.short", "harness.threads"]
 BIN = pathlib.Path(os.environ.get("BOREALIS_PG_BIN", "/usr/lib/postgresql/15/bin"))
@@ -116,7 +116,7 @@ class Cluster(Proxied):
         return values
 
     def connect(self, autocommit=True, **kw):
-        return psycopg.connect(**self.dsn(**kw), autocommit=autocommit)
+        return tracked(psycopg.connect(**self.dsn(**kw), autocommit=autocommit))
 
     def url(self, scheme="postgresql"):
         return f"{scheme}://app:app@127.0.0.1:{self.port}/app"
@@ -131,6 +131,16 @@ class Cluster(Proxied):
 
     def pins(self):
         return self.show("pins")
+
+
+@pytest.fixture(autouse=True)
+def close_clients():
+    """A traceback keeps a test's connections open, and with them backends that later tests need."""
+    CLIENTS.clear()
+    yield
+    for client in list(CLIENTS):
+        with contextlib.suppress(Exception):
+            client.close()
 
 
 def made(kind, **kw):
@@ -169,7 +179,7 @@ def maria_pair():
 
 @pytest.fixture
 def maria_impatient():
-    yield from made_maria(pool=2, borrow=1)
+    yield from made_maria(pool=2, borrow=3)
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import json, os, shutil, subprocess, time, urllib.request
 import pymysql
 import pytest
 
-from proxied import Proxied, free_port, install
+from proxied import Proxied, free_port, install, tracked
 
 ENGINE_USER = "mysql"
 MYSQL_BIN = os.environ.get("BOREALIS_MYSQL_BIN")
@@ -164,7 +164,7 @@ class Cluster(Proxied):
         return values
 
     def connect(self, autocommit=True, **kw):
-        return pymysql.connect(**self.dsn(**kw), autocommit=autocommit, connect_timeout=10)
+        return tracked(pymysql.connect(**self.dsn(**kw), autocommit=autocommit, connect_timeout=10))
 
     def client(self, *args, user="app", password="app", **kw):
         """Runs the `mariadb` program."""

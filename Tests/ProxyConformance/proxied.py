@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the clusters of both engines have in common: a directory, servers, and a proxy over them."""
 import contextlib, functools, itertools, os, pathlib, signal, socket, subprocess, tempfile, threading, time
-import urllib.request
+import urllib.request, weakref
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
@@ -9,6 +9,15 @@ BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
 # Above the ports that regions use, and below Linux's ephemeral range, where an outgoing connection could take a port
 # before we listen on it.
 PORTS = itertools.islice(itertools.cycle(range(30000, 32768)), os.getpid() * 397 % 2768, None)
+
+
+# The current test's connections to a proxy. See `close_clients` in conftest.py.
+CLIENTS = weakref.WeakSet()
+
+
+def tracked(client):
+    CLIENTS.add(client)
+    return client
 
 
 def free_port():

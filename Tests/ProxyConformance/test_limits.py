@@ -108,13 +108,13 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
 
 
 def test_a_client_that_stops_reading_is_disconnected_but_a_slow_one_is_not(limited):
-    cluster = limited(pool="idle_client_timeout_seconds: 1, ")
+    cluster = limited(pool="idle_client_timeout_seconds: 3, ")
     with cluster.connect() as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:
         c.pgconn.send_query(b"SELECT repeat('x', 100000) FROM generate_series(1, 1000000)")
         raw.settimeout(10)
-        # For three times the timeout, much slower than the server sends.
+        # For twice the timeout, much slower than the server sends.
         for _ in range(30):
-            time.sleep(0.1)
+            time.sleep(0.2)
             wanted = 4 << 20
             while wanted > 0:
                 assert (got := raw.recv(wanted))
@@ -203,11 +203,11 @@ def test_a_mysql_client_that_does_not_read_gets_back_pressure(maria):
 
 
 def test_a_client_that_waits_for_an_answer_is_not_idle(limited):
-    cluster = limited(pool="idle_client_timeout_seconds: 1, ")
+    cluster = limited(pool="idle_client_timeout_seconds: 3, ")
     with cluster.connect() as c:
-        assert c.execute("SELECT 5 FROM pg_sleep(3)").fetchone()[0] == 5
+        assert c.execute("SELECT 5 FROM pg_sleep(5)").fetchone()[0] == 5
         with c.transaction():
-            for _ in range(4):
+            for _ in range(8):
                 c.execute("SELECT pg_sleep(0.6)")
 
 
@@ -219,6 +219,7 @@ def test_idle_mysql_clients(maria_impatient):
     in_transaction.begin()
     maria_impatient.value(in_transaction, "SELECT 1")
     assert maria_impatient.value(busy, "SELECT SLEEP(3)") == 0
+    assert until(lambda: str(in_transaction.thread_id()) not in [c["client"] for c in maria_impatient.show("clients")], 10)
     with pytest.raises(pymysql.err.OperationalError):
         maria_impatient.value(in_transaction, "SELECT 1")
     assert maria_impatient.none_borrowed()

@@ -69,10 +69,15 @@ def test_only_the_owner_can_kill_a_session(maria):
         run(c, "SELECT 1")
 
 
-def test_clients_queue_and_time_out(maria):
+def occupy_the_pool(maria):
     holders = [maria.connect() for _ in range(4)]
     for h in holders:
         run(h, "BEGIN")
+    return holders
+
+
+def test_clients_queue_and_time_out(maria):
+    holders = occupy_the_pool(maria)
     waiter = maria.connect()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         answer = pool.submit(one, waiter, "SELECT 5")
@@ -88,6 +93,15 @@ def test_clients_queue_and_time_out(maria):
     for h in holders:
         run(h, "ROLLBACK")
     assert one(waiter, "SELECT 7") == 7
+
+
+@pytest.mark.long
+def test_a_login_does_not_wait_for_a_busy_pool_to_check_its_database_again(maria):
+    holders = occupy_the_pool(maria)
+    time.sleep(10.5)  # Until the last check has expired.
+    late = maria.connect()
+    run(holders[0], "COMMIT")
+    assert one(late, "SELECT DATABASE()") == "app"
 
 
 def test_borrowing_times_out(maria_impatient):
@@ -286,7 +300,7 @@ def test_clients_that_keep_causing_warnings_do_not_starve_those_with_other_flags
 def test_an_idle_backend_makes_room_for_other_flags_when_the_target_is_full(maria_impatient):
     maria = maria_impatient
     maria.config.write_text(maria.config.read_text().replace(
-        "max_connections: 2, connection_borrow_timeout_seconds: 1",
+        "max_connections: 2, connection_borrow_timeout_seconds: 3",
         "target_max_connections: 2, connection_borrow_timeout_seconds: 10"))
     maria.restart_proxy()
     with maria.connect(user="boss", password="boss") as boss, maria.connect() as idle:

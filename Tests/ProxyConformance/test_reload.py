@@ -215,7 +215,7 @@ def test_clients_stay_when_passwords_change(cluster):
 
     def change(app, monitor):
         direct.execute(f"ALTER ROLE app PASSWORD '{app}'; ALTER ROLE postgres PASSWORD '{monitor}'")
-        direct.execute("""SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        direct.execute("""SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity
             WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()""")
     with cluster.primary.connect() as direct, cluster.connect() as stays:
         stays.execute("SELECT 1")

@@ -444,7 +444,7 @@ def test_a_backend_is_not_lent_inside_the_initial_querys_transaction(cluster):
     text = cluster.config.read_text()
     with cluster.connect() as c:
         try:
-            cluster.reconfigure(text.replace("timeout_seconds: 15", "timeout_seconds: 1, init_query: BEGIN"))
+            cluster.reconfigure(text.replace("timeout_seconds: 15", "timeout_seconds: 3, init_query: BEGIN"))
             with pytest.raises(psycopg.OperationalError):
                 c.execute("SELECT 1")
         finally:
