@@ -34,8 +34,10 @@ public struct ReadPins: Sendable {
         return true
     }
 
-    public mutating func release(_ volume: VolumeID, by number: UInt64) {
-        leases[Holder(volume: volume, number: number)] = nil
+    /// Ends a holder's lease, unless that is on a later LSN: a successor with the same number has replaced it then.
+    public mutating func release(_ lsn: LSN, of volume: VolumeID, by number: UInt64) {
+        let holder = Holder(volume: volume, number: number)
+        if let lease = leases[holder], lease.lsn <= lsn { leases[holder] = nil }
     }
 
     /// Releases all that is held of a volume.
