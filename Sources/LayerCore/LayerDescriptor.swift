@@ -85,6 +85,14 @@ public struct LayerDescriptor: Hashable, Sendable {
 }
 
 extension [LayerDescriptor] {
+    /// Whether every key belongs to exactly one image, or there are no images. Reads and merges rely on it.
+    public var imagesTileKeySpace: Bool {
+        let images = filter { $0.kind == .image }.sorted { $0.first < $1.first }
+        guard let first = images.first, let last = images.last else { return true }
+        return first.first == .lowest && last.last == .highest && images.allSatisfy { $0.first <= $0.last }
+            && zip(images, images.dropFirst()).allSatisfy { $0.last.successor == $1.first }
+    }
+
     /// Whether a segment that consists of these layers can be read at an LSN.
     ///
     /// - Parameter retired: deltas up to here are gone, and with them their namespace records

@@ -158,12 +158,20 @@ import VolumeModel
         let scratch = Scratch()
         _ = try prepared(scratch.path)
         let path = scratch.path + "/MANIFEST"
-        var bytes = Array(try Data(contentsOf: URL(fileURLWithPath: path)).dropLast(4))
+        let intact = Array(try Data(contentsOf: URL(fileURLWithPath: path)).dropLast(4))
+        func forge(_ value: [UInt8], at offset: Int) throws {
+            var bytes = intact
+            bytes.replaceSubrange(offset..<offset + value.count, with: value)
+            let checksum = bytes.withUnsafeBytes { bx_crc32c(0, $0.baseAddress, $0.count) }
+            bytes += withUnsafeBytes(of: checksum.littleEndian, Array.init)
+            try Data(bytes).write(to: URL(fileURLWithPath: path))
+        }
         // The next layer would get the number of an existing one.
-        bytes.replaceSubrange(28..<32, with: [1, 0, 0, 0])
-        let checksum = bytes.withUnsafeBytes { bx_crc32c(0, $0.baseAddress, $0.count) }
-        try Data(bytes + withUnsafeBytes(of: checksum.littleEndian, Array.init)).write(to: URL(fileURLWithPath: path))
+        try forge([1, 0, 0, 0], at: 28)
         #expect(throws: LayerStoreError.badManifest("inconsistent layer numbers")) { try openStore(scratch.path) }
+        // The first delta becomes an image that overlaps the others.
+        try forge([LayerKind.image.rawValue], at: 80)
+        #expect(throws: LayerStoreError.badManifest("images do not tile the key space")) { try openStore(scratch.path) }
         #expect(truncate(path, 5 << 30) == 0)
         #expect(throws: LayerStoreError.badManifest("file is too long")) { try openStore(scratch.path) }
     }

@@ -48,15 +48,10 @@ package final class SegmentImporter {
 
     /// The images must tile the key space and nothing may lie above the layered LSN.
     private static func check(_ description: SegmentDescription) throws {
-        let images = description.layers.filter { $0.kind == .image }.sorted { $0.first < $1.first }
-        for (left, right) in zip(images, images.dropFirst()) where left.last.successor != right.first {
+        guard description.layers.imagesTileKeySpace else {
             throw LayerStoreError.badImport("images do not tile the key space")
         }
-        if let first = images.first, let last = images.last, first.first != .lowest || last.last != .highest {
-            throw LayerStoreError.badImport("images do not tile the key space")
-        }
-        guard images.allSatisfy({ $0.first <= $0.last }),
-            description.layers.allSatisfy({ $0.end <= description.layeredLSN && $0.start <= $0.end }),
+        guard description.layers.allSatisfy({ $0.end <= description.layeredLSN && $0.start <= $0.end }),
             description.layers.count == description.streamBytes.count
         else { throw LayerStoreError.badImport("inconsistent layer list") }
     }

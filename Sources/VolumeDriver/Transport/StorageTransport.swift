@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import NIOCore
 internal import NamespaceCore
 internal import SegmentCore
@@ -91,11 +92,21 @@ extension StorageTransport {
     func namespace(of volume: VolumeID, at lsn: LSN, complete: LSN, from nodes: [NodeID]) throws -> Namespace {
         let found = answers(
             from: nodes, to: { .namespace(volume: volume, node: $0, at: lsn, complete: complete) },
-            read: { _, answer in try Namespace(decoding: answer) })
+            read: { _, answer in try Namespace(decoding: answer).checkingLimits() })
         guard let namespace = found.good.first else {
             throw DriverError("no node can supply the namespace at \(lsn): \(found.failures.joined(separator: "; "))")
         }
         return namespace
+    }
+}
+
+extension Namespace {
+    /// - Throws: for a size or file id that no driver logs, and on which laying out a cache would overflow
+    fileprivate func checkingLimits() throws(DriverError) -> Namespace {
+        guard maximumFileID.value < .max, fileIDs.allSatisfy({ size(of: $0) ?? 0 <= UInt64(BX_FILE_MAX) }) else {
+            throw DriverError("the namespace has an impossible file")
+        }
+        return self
     }
 }
 
