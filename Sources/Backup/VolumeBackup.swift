@@ -44,6 +44,14 @@ package final class VolumeBackup: Sendable {
         var unfinished = UnfinishedBackup()
     }
 
+    /// What stays the same while one backup uploads its groups.
+    private struct Upload {
+        let reader: VolumeReader
+        let tail: VolumeTail
+        /// See ``check(owner:)``.
+        let owner: String?
+    }
+
     private static let attempts = 3
     /// A volume has one backup at a time.
     private static let leaseHolder: UInt64 = 1
@@ -178,8 +186,9 @@ package final class VolumeBackup: Sendable {
             return last
         }
         // The upload may take hours. This LSN must stay readable while the storage nodes merge layers.
+        let upload = Upload(reader: reader, tail: tail, owner: state.owner)
         let groups = try reader.holding(tail.lsn, as: Self.leaseHolder) {
-            try archive(tail, after: last, as: state.owner, reader, &state.unfinished, progress)
+            try archive(upload, after: last, &state.unfinished, progress)
         }
         let first = last?.first ?? tail.lsn.value
         let oldest = LSN(groups.reduce(first) { max($0, $1.from) })
@@ -209,10 +218,9 @@ package final class VolumeBackup: Sendable {
 
     /// Uploads the missing layers of each group.
     private func archive(
-        _ tail: VolumeTail, after last: RestorePoint?, as owner: String?, _ reader: VolumeReader,
-        _ unfinished: inout UnfinishedBackup,
-        _ progress: (UInt64) -> Void
+        _ upload: Upload, after last: RestorePoint?, _ unfinished: inout UnfinishedBackup, _ progress: (UInt64) -> Void
     ) throws -> [RestorePoint.Group] {
+        let tail = upload.tail
         let known = unfinished.newestGroups(after: last)
         var sent: UInt64 = 0
         var groups: [RestorePoint.Group] = []
@@ -232,11 +240,11 @@ package final class VolumeBackup: Sendable {
                 try unfinished.segments.removeValue(forKey: group)
                 ?? catalog.salvage(group, of: volume, from: before).segment
             do {
-                try copy(group, upTo: end, keeping: tail.lsn, as: owner, reader, &segment) {
+                try copy(group, upTo: end, in: upload, &segment) {
                     sent += $0
                     progress(sent)
                 }
-                try check(owner: owner)
+                try check(owner: upload.owner)
                 try save(segment, of: group, at: tail.lsn)
             } catch {
                 unfinished.segments[group] = segment
@@ -299,16 +307,14 @@ package final class VolumeBackup: Sendable {
     }
 
     private func copy(
-        _ group: GroupID, upTo end: LSN, keeping lsn: LSN, as owner: String?, _ reader: VolumeReader,
-        _ segment: inout ArchivedSegment,
-        sent: (UInt64) -> Void
+        _ group: GroupID, upTo end: LSN, in upload: Upload, _ segment: inout ArchivedSegment, sent: (UInt64) -> Void
     ) throws {
         var failures = 0
         while true {
-            let copy = try reader.copy(group, reaching: end)
+            let copy = try upload.reader.copy(group, reaching: end)
             var hasRead = false
             do {
-                return try segment.advance(to: copy.description, keeping: lsn) { layer, number in
+                return try segment.advance(to: copy.description, keeping: upload.tail.lsn) { layer, number in
                     let writer = try ArchiveWriter(
                         layer, number: number, of: volume, group, dataKey: dataKey, directory: staging)
                     try copy.read(layer.number) { try writer.append($0) }
@@ -316,16 +322,15 @@ package final class VolumeBackup: Sendable {
                     let bytes = try writer.finish()
                     let file = "\(staging)/\(ArchivedSegment.fileName(number))"
                     defer { try? FileManager.default.removeItem(atPath: file) }
-                    try check(owner: owner)
+                    try check(owner: upload.owner)
                     try catalog.store.put(BackupCatalog.name(volume, group, layer: number), file: file)
                     sent(bytes)
                     failures = 0
                     return bytes
                 }
             } catch {
-                try check(owner: owner)
                 // The node's layer may be damaged.
-                if !hasRead, reader.avoid(copy.node) { continue }
+                if !hasRead, upload.reader.avoid(copy.node) { continue }
                 // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry
                 // skips the layers already uploaded.
                 failures += 1
