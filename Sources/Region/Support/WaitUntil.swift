@@ -3,7 +3,7 @@
 internal import Glibc
 
 /// Blocks the thread until a condition holds, by polling. Returns silently after the timeout, if there is one.
-func waitUntil(
+package func waitUntil(
     timeout: Duration? = nil, every interval: Duration = .milliseconds(10), _ condition: () throws -> Bool
 ) rethrows {
     let start = ContinuousClock.now

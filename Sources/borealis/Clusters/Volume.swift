@@ -85,7 +85,13 @@ extension Volume {
         @OptionGroup var target: ClusterTarget
 
         func run() throws {
-            let cluster = try target.find()
+            var cluster = try target.find()
+            // A writer whose process is silent for a moment shows as starting, without the epoch to compare with.
+            try waitUntil(timeout: .seconds(5), every: .milliseconds(250)) {
+                if cluster.epoch != nil || cluster.status != .starting { return true }
+                cluster = try target.find()
+                return false
+            }
             let command = VolumeCommand(.detachCache, cluster: target.cluster)
             let note = try target.send(AdminRequest(.volume, volume: command)).note ?? "done"
             // Until the epoch changes, "available" refers to the old engine. A backtrack restarts the epochs.
