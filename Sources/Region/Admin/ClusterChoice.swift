@@ -13,8 +13,7 @@ package enum ClusterChoice {
     ///   - apiName: returns its name in the API, if that differs. Omit it unless an operator chose `named`.
     package static func find<Cluster>(
         _ named: String?, among known: [Cluster], leftDown: @autoclosure () throws -> [String] = [],
-        _ id: (Cluster) -> String,
-        apiName: (Cluster) -> String? = { _ in nil }
+        _ id: (Cluster) -> String, apiName: (Cluster) -> String? = { _ in nil }
     ) throws -> Cluster {
         let wanted = named ?? (known.count == 1 ? id(known[0]) : RegionDefaults.cluster)
         if let found = try match(wanted, among: known, id, apiName: apiName) { return found }

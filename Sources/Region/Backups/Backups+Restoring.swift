@@ -65,8 +65,9 @@ extension Backups {
     }
 
     /// - Parameter newest: the time of the newest restore point; 0 if there is none
-    private func backUpLatest(of cluster: ClusterRecord, atLeast lsn: LSN, since newest: UInt64) throws -> RestorePoint
-    {
+    private func backUpLatest(
+        of cluster: ClusterRecord, atLeast lsn: LSN, since newest: UInt64
+    ) throws -> RestorePoint {
         try cluster.checkIsFilled()
         do { return try backUp(cluster, atLeast: lsn) } catch {
             // Older backups need the key too.
@@ -80,9 +81,9 @@ extension Backups {
     }
 
     /// The error for a time that none of the volume's restore points holds.
-    private func refusal(toRestore source: String, at time: UInt64?, from volume: VolumeID, _ points: [RestorePoint])
-        throws -> RegionError
-    {
+    private func refusal(
+        toRestore source: String, at time: UInt64?, from volume: VolumeID, _ points: [RestorePoint]
+    ) throws -> RegionError {
         // Only name it: a cluster that had this name before may be unrelated.
         if let time, let other = try lostVolume(source, at: time), other != volume,
             try self.points(of: other).contains(where: { $0.holds(time: time) })

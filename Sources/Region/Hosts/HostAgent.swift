@@ -263,7 +263,7 @@ package final class HostAgent: Sendable {
     /// Handles a request from the region's supervisor or from a candidate to succeed it.
     private func answer(_ request: AdminRequest, emit: (AdminReply) -> Bool) throws -> AdminReply {
         var reply = AdminReply(ok: true)
-        let deadline = request.timeoutSeconds.map { ContinuousClock.now + .seconds(min($0, 3600)) }
+        let deadline = ContinuousClock.now + .seconds(Self.patience(of: request))
         do {
             switch (request.term, request.order) {
             case (let term?, _):
@@ -296,6 +296,9 @@ package final class HostAgent: Sendable {
         return reply
     }
 
+    /// How many seconds the sender waits for an answer, up to an hour.
+    private static func patience(of request: AdminRequest) -> Int { min(request.timeoutSeconds ?? .max, 3600) }
+
     private static let unclear = RegionError(
         "the request is not for a host", remedy: "use the same borealis version on all machines")
 
@@ -306,9 +309,9 @@ package final class HostAgent: Sendable {
             let instance = try request.adoption?.instance.map { try adapt($0, from: parcel.directory) }
             request.adoption?.instance = instance
         }
-        (request.role, request.parcel) = (nil, nil)
         // The sender must time out first, or it would take the silence for a refusal.
-        let seconds = min(request.timeoutSeconds.take() ?? .max, 3600) + 5
+        let seconds = Self.patience(of: request) + 5
+        (request.role, request.parcel, request.timeoutSeconds) = (nil, nil, nil)
         return try AdminClient(path: directory.socket(role)).send(request, timeoutSeconds: seconds) { reply in
             guard emit(reply) else { throw RegionError.disconnected }
         }
@@ -337,9 +340,9 @@ package final class HostAgent: Sendable {
 
     /// - Parameter deadline: when the sender gives up
     /// - Returns: for `signalEngine`, the number of processes signalled
-    private func perform(_ command: AgentCommand, _ parcel: Parcel?, by deadline: ContinuousClock.Instant?) throws
-        -> Int?
-    {
+    private func perform(
+        _ command: AgentCommand, _ parcel: Parcel?, by deadline: ContinuousClock.Instant
+    ) throws -> Int? {
         switch command {
         case .run(let settings, let isAnew):
             guard let parcel else { throw Self.unclear }
@@ -372,13 +375,13 @@ package final class HostAgent: Sendable {
         return nil
     }
 
-    private func run(_ settings: RoleConfiguration, isAnew: Bool, by deadline: ContinuousClock.Instant?) throws {
+    private func run(_ settings: RoleConfiguration, isAnew: Bool, by deadline: ContinuousClock.Instant) throws {
         let file = directory.configuration(settings.role)
         let known = try? RoleConfiguration.load(file)
         if let storage = settings.storage { try directory.make(storage.directory, mode: 0o700) }
         try ConfigurationFile.save(settings, to: file)
         // While the disk hung, the supervisor may have ended the process, and moved its cluster to another volume.
-        if let deadline, deadline < .now, children.withLock({ $0[settings.role] }) == nil {
+        if deadline < .now, children.withLock({ $0[settings.role] }) == nil {
             throw RegionError("the request has expired", remedy: "try again")
         }
         let (keeper, isNew) = keep(settings.role)

@@ -118,8 +118,9 @@ extension Supervisor {
         return try records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
-            let obstacle = setup.engineObstacle(to: record)?.description ?? setup.keyObstacle(to: record)?.description
-            let standing = standing(of: record, own, writer, obstacle)
+            let missing = setup.engineObstacle(to: record)?.description
+            let obstacle = missing ?? setup.keyObstacle(to: record)?.description
+            let standing = standing(of: record, own, writer, obstacle, missing: missing)
             let hasFormerData: Bool? = try setup.metadata.beforeExchange(record).map { _ in true }
             var apiNames: [String: String] = [:]
             for instance in own { apiNames[instance.id] = instance.apiName }
@@ -161,10 +162,11 @@ extension Supervisor {
     /// - Parameters:
     ///   - own: the cluster's instances
     ///   - obstacle: why none of them can be started
+    ///   - missing: the obstacle, if it is the lack of an engine rather than of a key
     private func standing(
-        of record: ClusterRecord, _ own: [InstanceRecord], _ writer: InstanceStatus?, _ obstacle: String?
+        of record: ClusterRecord, _ own: [InstanceRecord], _ writer: InstanceStatus?, _ obstacle: String?,
+        missing: String?
     ) -> Standing {
-        let missing = setup.engineObstacle(to: record)?.description
         let writerRecord = own.first { $0.id == record.writer }
         let isWanted = missing == nil && writerRecord?.isRunning == true
         // A writer whose process is merely silent has not stopped, and already has its data key.

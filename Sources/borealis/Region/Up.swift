@@ -28,17 +28,18 @@ struct Up: ParsableCommand {
     @OptionGroup(title: "Machines and network") var machines: Machines
     @OptionGroup(title: "AWS API") var aws: API
     @OptionGroup(title: "Engine binaries and account") var programs: EnginePrograms
-    @Option(help: ArgumentHelp("With --detach: how long to wait for startup.", valueName: "seconds")) var timeout =
-        300
+    @Option(help: ArgumentHelp("With --detach: how long to wait for startup.", valueName: "seconds"))
+    var timeout = 300
     @OptionGroup var log: LogOptions
     @Flag(help: "Print the status as JSON once the region accepts connections.") var json = false
     /// In the background stderr is a log, so it needs timestamps and must not contain passwords.
     @Flag(help: ArgumentHelp("Run as the background process of --detach.", visibility: .hidden)) var background = false
     @Flag(help: ArgumentHelp("Revert to being a host if the region fails to start.", visibility: .hidden))
-    var successor =
-        false
+    var successor = false
 
-    private var sections: [any UpSection] { [clusters, storage, backups, machines, aws, programs] }
+    /// The options of the region. `start` has those of this machine.
+    private var sections: [any UpSection] { [clusters, storage, backups, machines, aws] }
+    private var start: MachineStart { MachineStart(region: region, programs: programs, logLevel: log.logLevel) }
 
     func validate() throws {
         if let text = ProcessInfo.processInfo.environment[MachineMemory.variable], MachineMemory.requested == nil {
@@ -54,7 +55,6 @@ struct Up: ParsableCommand {
     // MARK: - Foreground
 
     private func runForeground() throws {
-        let start = MachineStart(region: region, programs: programs, logLevel: log.logLevel)
         if !machines.takeOver, region.directory.isOfHost { try start.become(.host) }
         let signals = SignalWaiter()
         Terminal.bootstrapLogging()
@@ -162,7 +162,7 @@ struct Up: ParsableCommand {
 
     /// The arguments that repeat this command in the detached process.
     private var foregroundArguments: [String] {
-        var arguments = ["up", "--background", "--data", region.directory.path, "--log-level", log.logLevel]
+        var arguments = ["up", "--background"] + start.commonArguments
         if machines.takeOver { arguments.append("--take-over") }
         if machines.allowDataLoss { arguments.append("--allow-data-loss") }
         if !clusters.demo { arguments.append("--no-demo") }
@@ -173,7 +173,7 @@ struct Up: ParsableCommand {
 
     private var options: UpOptions {
         var options = UpOptions(directory: region.directory.path)
-        for section in sections { section.apply(to: &options) }
+        for section in sections + [programs] { section.apply(to: &options) }
         options.logLevel = log.logLevel
         return options
     }
