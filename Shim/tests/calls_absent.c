@@ -227,7 +227,8 @@ static void check_bad_block(void) {
     MUST(ring->unreadable);
 }
 
-static void check_absent_mapping(void) { check_mapping(true); }
+// The mirror evicts by writing garbage, which allocates blocks.
+static void check_absent_mapping(void) { check_mapping(!getenv("IS_EVICTING")); }
 
 bool check_absent_blocks(const char *option) {
     static const struct {

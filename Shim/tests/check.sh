@@ -141,7 +141,8 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     (cd "$work/calls" && mirror nobody calls --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || return 1
     for options in "" "--evict"; do
         fresh nobody mapped
-        (cd "$work/mapped" && mirror nobody mapped --attach holes $options --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls" --mapped) || return 1
+        (cd "$work/mapped" && mirror nobody mapped --attach holes $options --mirror "$work/calls.mirror" --local '*.tmp' \
+            -- env ${options:+IS_EVICTING=1} "$out/calls" --mapped) || return 1
     done
     on_holes -- "$out/calls" --hinted || return 1
     grep -q 'fetches 1, hints 4,' "$work/mapped.log" || return 1

@@ -214,12 +214,21 @@ class Region:
     def url(self):
         return self.cluster()["writer"]["url"]
 
+    def heard_cluster(self):
+        """As `cluster`, but waits out a stall of the machine, during which the status lacks the writer's fields."""
+        end = time.monotonic() + 10
+        while (cluster := self.cluster()) and "does not answer" in (cluster.get("reason") or ""):
+            if time.monotonic() > end:
+                break
+            time.sleep(0.1)
+        return cluster
+
     def writer_pid(self):
-        cluster = self.cluster()
+        cluster = self.heard_cluster()
         return cluster["writer"]["pid"] if cluster and cluster["writer"] else None
 
     def vdl(self):
-        return self.cluster()["vdl"]
+        return self.heard_cluster()["vdl"]
 
     def process(self, role):
         """The process id of a role: supervisor, storage, storage-a, instance-demo-1."""
