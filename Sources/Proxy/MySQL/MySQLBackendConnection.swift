@@ -15,8 +15,8 @@ final class MySQLPoolCommon: Initialisable {
 
     /// - Parameter isBusy: whether another check would wait behind other clients, in which case an old answer will do.
     ///   The server checks access again whenever a backend changes to the database
-    func knows(_ database: String, now: Int64, isBusy: Bool) -> Bool {
-        databases[database].map { isBusy || now - $0 < 10_000_000_000 } ?? false
+    func knows(_ database: String, now: Int64, isBusy: @autoclosure () -> Bool) -> Bool {
+        databases[database].map { now - $0 < 10_000_000_000 || isBusy() } ?? false
     }
 
     func learn(_ database: String, now: Int64) {

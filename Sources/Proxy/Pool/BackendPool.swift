@@ -108,8 +108,10 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         return found
     }
-    /// Whether all open connections are lent, so that a request may have to wait for another client.
-    var isBusy: Bool { machine.idleCount == 0 && machine.leased > 0 }
+    /// Whether a request may have to wait for other clients: no connection is idle, and none can be opened.
+    var isBusy: Bool {
+        machine.idleCount == 0 && !group.shared.budget.hasRoom(for: part, on: candidates.map(\.description))
+    }
     /// False while the reader pool has connections: only this pool's registry identifies the statements prepared there.
     var isUnused: Bool {
         clients == 0 && connections.isEmpty && (!knowsReaders || readers.connections.isEmpty)

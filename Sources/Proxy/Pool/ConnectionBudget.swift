@@ -160,6 +160,11 @@ package final class ConnectionBudget: Sendable {
         }
     }
 
+    /// Whether the limits allow the part another connection to any of the targets.
+    func hasRoom(for part: Part, on targets: [String]) -> Bool {
+        state.withLock { $0.used.room(for: part, on: targets) != nil }
+    }
+
     /// Whether the part's pool, or any target, has more connections than the limits now allow.
     func isExceeded(for part: Part) -> Bool {
         state.withLock { state in
