@@ -280,6 +280,24 @@ def test_slow_commits_do_not_trigger_a_failover(region):
     wait_equal(region)
 
 
+@pytest.mark.long
+def test_disks_that_stall_for_longer_than_the_timeout_do_not_trigger_a_failover(region):
+    """The log stands still, and the reader reaches all nodes. So does the writer, though not behind its commits."""
+    before = wait_all(region, 2)
+    with region.connect() as connection:
+        for zone in "abc":
+            region.fault("slow-disk", zone, "--ms", 12000)
+        try:
+            connection.execute("INSERT INTO heard (n) VALUES (-1)")
+        finally:
+            region.heal()
+        connection.execute("DELETE FROM heard WHERE n < 0")
+    after = wait_all(region, 2)
+    assert after["writer"]["id"] == before["writer"]["id"], region.describe()
+    assert after.get("failover") == before.get("failover")
+    wait_equal(region)
+
+
 @pytest.mark.long("compact")
 def test_failover_when_a_zone_is_lost(region, capsys):
     before = fail_over(region, capsys, "loss of the zone", lambda before: region.fault("kill-az", before["writer"]["az"]))

@@ -10,7 +10,8 @@ internal import VolumeModel
 /// One connection per storage process. A batch is sent to each process once, for all its nodes.
 ///
 /// A writer reads blocks over a second connection. On the first, a request would wait for the journal flush before it,
-/// and an acknowledgement for the blocks before it.
+/// and an acknowledgement for the blocks before it. Its probes of the nodes go there too, or slow disks would look like
+/// a partition and cause a failover.
 final class RemoteTransport: StorageTransport {
     private struct Batch {
         var parts: [StorageHost.AppendedPart]
@@ -108,10 +109,12 @@ final class RemoteTransport: StorageTransport {
         guard let index = directory.index(of: node) else {
             return PendingCall(answered: .failure(DriverError("no storage process hosts \(node)")))
         }
-        if case .blocks = question, !readClients.isEmpty, readClients[index].isWritable {
+        switch question {
+        case .blocks, .pin:
+            guard !readClients.isEmpty, readClients[index].isWritable else { fallthrough }
             return readClients[index].ask(question, onAnswer: onAnswer)
+        default: return clients[index].ask(question, onAnswer: onAnswer)
         }
-        return clients[index].ask(question, onAnswer: onAnswer)
     }
 
     func isCongested(_ node: NodeID) -> Bool { !(client(of: node)?.isWritable ?? false) }
