@@ -153,6 +153,23 @@ def test_an_initial_query_that_hangs_is_cancelled_and_frees_its_slot(limited):
 
 
 @pytest.mark.long
+def test_a_client_times_out_while_its_backend_is_being_reset(limited):
+    """The backend is still stuck then. Otherwise the client would have waited until the proxy gave up on that."""
+    cluster = limited()
+    hanging = "max_connections: 1, connection_borrow_timeout_seconds: 2, init_query: SELECT pg_advisory_xact_lock(817)"
+    waiting = "SELECT pid FROM pg_locks WHERE NOT granted"
+    text = cluster.config.read_text().replace("max_connections: 4, connection_borrow_timeout_seconds: 15", hanging)
+    cluster.reconfigure(text)
+    with cluster.connect() as first, cluster.connect() as second, cluster.connect(port=cluster.primary.port) as gate:
+        first.execute("SET work_mem = '7MB'")
+        backend = first.execute("SELECT pg_backend_pid()").fetchone()
+        gate.execute("SELECT pg_advisory_lock(817)")
+        with pytest.raises(psycopg.OperationalError):
+            second.execute("SELECT 1")
+        assert gate.execute(waiting).fetchall() == [backend]
+
+
+@pytest.mark.long
 def test_a_mysql_initial_query_that_hangs_is_killed(maria):
     """It waits for a row lock: in SLEEP or GET_LOCK, the server would notice the closed connection by itself."""
     text, query = maria.config.read_text(), "SELECT n FROM app.held FOR UPDATE"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """KILL, queueing, lost backends and failover for MySQL clients."""
-import concurrent.futures, contextlib, threading, time
+import concurrent.futures, contextlib, resource, threading, time
 
 import pymysql
 import pytest
@@ -102,6 +102,42 @@ def test_a_login_does_not_wait_for_a_busy_pool_to_check_its_database_again(maria
     late = maria.connect()
     run(holders[0], "COMMIT")
     assert one(late, "SELECT DATABASE()") == "app"
+
+
+@pytest.mark.long
+def test_a_long_queue_of_clients_that_need_no_server_does_not_overflow_the_stack(maria_impatient):
+    """The first waiter makes the text known, so each of the others returns the backend as soon as it gets it."""
+    maria = maria_impatient
+    maria.config.write_text(maria.config.read_text().replace("timeout_seconds: 3", "timeout_seconds: 60"))
+    # New threads get stacks of this size. With the usual 8 MiB, it would take 6,000 clients.
+    limits = resource.getrlimit(resource.RLIMIT_STACK)
+    resource.setrlimit(resource.RLIMIT_STACK, (512 << 10, limits[1]))
+    try:
+        maria.restart_proxy()
+    finally:
+        resource.setrlimit(resource.RLIMIT_STACK, limits)
+    first, second, *waiters = [maria.connect(ssl_disabled=True) for _ in range(700)]
+    for holder in first, second:
+        run(holder, "BEGIN")
+    for c in waiters:
+        c._execute_command(pymysql.constants.COMMAND.COM_STMT_PREPARE, "DO 1")
+    assert until(lambda: sum(c["state"] == "waiting" for c in maria.show("clients")) == len(waiters), 30)
+    run(first, "COMMIT")
+    assert all(c._read_packet().is_ok_packet() for c in waiters)
+
+
+@pytest.mark.long
+def test_a_kill_that_a_full_server_refuses_is_an_error(maria_impatient):
+    maria = maria_impatient
+    maria.primary.run("ALTER USER app@'%' WITH MAX_USER_CONNECTIONS 2")
+    # The server does not count connections that are older than the limit.
+    maria.restart_proxy()
+    holder, victim, killer = (maria.connect() for _ in range(3))
+    run(holder, "BEGIN")
+    victim._execute_command(pymysql.constants.COMMAND.COM_QUERY, SLOW)
+    assert until(maria.primary.is_sleeping, 10)
+    with pytest.raises(pymysql.err.MySQLError, match="Cannot kill the statement.*max_user_connections"):
+        run(killer, f"KILL QUERY {victim.thread_id()}")
 
 
 def test_borrowing_times_out(maria_impatient):

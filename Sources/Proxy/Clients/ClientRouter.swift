@@ -35,7 +35,8 @@ final class ClientRouter: Sendable {
         return loop.eventLoop.flatSubmit { loop.value.cancel(number, secret: secret) }.hop(to: eventLoop)
     }
 
-    /// Routes a KILL from a MySQL client logged in as `user`; completes on `eventLoop`.
+    /// Routes a KILL from a MySQL client logged in as `user`; completes on `eventLoop`, with a `MySQLServerError` if
+    /// the statement runs on.
     func kill(
         _ number: UInt32, user: String, of group: GroupShared, queryOnly: Bool, on eventLoop: any EventLoop
     ) -> EventLoopFuture<KillOutcome> {

@@ -555,7 +555,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
         listener.router.kill(target, user: user, of: group.shared, queryOnly: queryOnly, on: loop.eventLoop)
             .whenComplete { result in
-                bound.value.killed((try? result.get()) ?? .unknown, queryOnly: queryOnly, id: target)
+                switch result {
+                case .failure(let error as MySQLServerError): bound.value.answerKill(error)
+                default: bound.value.killed((try? result.get()) ?? .unknown, queryOnly: queryOnly, id: target)
+                }
             }
     }
 
@@ -619,7 +622,9 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         let handled = loop.eventLoop.makePromise(of: Void.self)
         MySQLKill.send("KILL QUERY \(state.connectionID)", to: backend.target, as: credentials, group: group) { error in
             backend.cancelEnded(pool, isCertain: error != MySQLKill.timedOut)
-            handled.succeed()
+            // The KILL needs a connection of its own, which a full server refuses.
+            guard let error, backend.isOpen, !state.isQuiet else { return handled.succeed() }
+            handled.fail(MySQLServerError(code: 1105, state: "HY000", message: "Cannot kill the statement: \(error)"))
         }
         return handled.futureResult
     }

@@ -16,13 +16,16 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     let common = Backend.Common()
     private(set) var machine: PoolMachine
     private var connections: [Int: Backend] = [:]
-    private var waiters: [Int: (client: Backend.Client, settings: Backend.Settings, since: Int64)] = [:]
+    private var waiters: [Int: Waiter] = [:]
     /// Clients that keep a connection they do not need at the moment.
     private var lingering: [Int: Backend.Client] = [:]
     private var nextID = 0
     private var preparations: [Int: Preparation] = [:]
     /// Clients that get a connection once it has been reset, by the connection's id.
-    private var promised: [Int: (client: Backend.Client, settings: Backend.Settings)] = [:]
+    private var promised: [Int: Waiter] = [:]
+    /// Connections that came back while `release` was running, which takes them next.
+    private var returned: [Backend] = []
+    private var isReleasing = false
     private var initQuery: String?
     private var retryAt: Int64 = 0
     private var failures = 0
@@ -49,6 +52,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var knowsReaders = false
     /// The pool that uses this one as its `readers`.
     private weak var writers: BackendPool<Backend>?
+
+    private typealias Waiter = (client: Backend.Client, settings: Backend.Settings, since: Int64)
 
     /// What a connection does on the pool's behalf before it is lent.
     private enum Preparation {
@@ -134,7 +139,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         switch decision {
         case .lease(let id):
             client.endpoint.metrics.borrowLatencyCount += 1
-            if let connection = connections[id] { hand(connection, to: client, wanting: settings) }
+            if let connection = connections[id] { hand(connection, to: (client, settings, now)) }
         case .wait(let open):
             waiters[client.id] = (client, settings, now)
             if open { openMore(now) }
@@ -158,10 +163,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         promised = promised.filter { $0.value.client !== client }
     }
 
-    private func hand(_ connection: Backend, to client: Backend.Client, wanting settings: Backend.Settings) {
-        if initQuery != nil, settings.resetsAny(of: connection.settings) {
+    private func hand(_ connection: Backend, to waiter: Waiter) {
+        let client = waiter.client
+        if initQuery != nil, waiter.settings.resetsAny(of: connection.settings) {
             // RESET would bring back the server's values, not those of the initial query.
-            promised[connection.id] = (client, settings)
+            promised[connection.id] = waiter
             return releaseAfterReset(connection, rollBack: false, discard: true)
         }
         connection.client = client
@@ -171,8 +177,19 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     /// Takes back a connection that is idle and unlinked from its client.
+    ///
+    /// Loops instead of recursing: a waiter that turns out to need no server returns the connection at once, and a long
+    /// queue of them would overflow the stack.
     func release(_ connection: Backend, now: Int64 = Uptime.now()) {
         connection.client = nil
+        guard !isReleasing else { return returned.append(connection) }
+        isReleasing = true
+        takeBack(connection, now: now)
+        while let next = returned.popLast() { takeBack(next, now: Uptime.now()) }
+        isReleasing = false
+    }
+
+    private func takeBack(_ connection: Backend, now: Int64) {
         if connection.cancelsUnderWay > 0 {
             connection.releaseDeferred = true
             return
@@ -202,7 +219,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             entry.client.endpoint.metrics.borrowLatencyCount += 1
             entry.client.endpoint.metrics.borrowLatencyMicroseconds += Int(now - entry.since) / 1000
             entry.client.noteLent(now)
-            hand(connection, to: entry.client, wanting: entry.settings)
+            hand(connection, to: entry)
         case .park: break
         case .close: remove(connection)
         }
@@ -271,6 +288,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     func releaseAfterReset(_ connection: Backend, rollBack: Bool, discard: Bool) {
         connection.client = nil
         guard connection.isOpen else { return }
+        // The cancel could interrupt the initial query, and leave the connection without its settings.
+        guard connection.cancelsUnderWay == 0 else { return self.discard(connection) }
         preparations[connection.id] = discard ? .reset : .rollBack
         connection.reset(rollBack: rollBack, discard: discard)
     }
@@ -371,7 +390,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             connection.teach(common)
             perform(machine.opened(connection.id, now: Uptime.now()), connection)
         } else if let next = promised.removeValue(forKey: connection.id) {
-            hand(connection, to: next.client, wanting: next.settings)
+            hand(connection, to: next)
         } else {
             release(connection)
         }
@@ -463,17 +482,22 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             // After a second, a transaction or statement is as unlikely to end soon as a pin.
             if client.isPinned || connection.ticksLent * LoopContext.tickMilliseconds > 1_000 { held += 1 }
         }
+        for (id, waiter) in promised where now - waiter.since >= machine.limits.borrowTimeout {
+            timeOut(promised.removeValue(forKey: id))
+        }
         closeHung(now)
         if machine.waiting > 0 {
-            for id in machine.expire(now: now) {
-                guard let entry = waiters.removeValue(forKey: id) else { continue }
-                group.loop.metrics.borrowTimeouts += 1
-                entry.client.borrowFailed(.timedOut)
-            }
+            for id in machine.expire(now: now) { timeOut(waiters.removeValue(forKey: id)) }
             openMore(now)
         }
         yieldPlaces(now)
         for client in lingering.values where client.lingeredLongEnough(now) { client.stopLingering() }
+    }
+
+    private func timeOut(_ waiter: Waiter?) {
+        guard let waiter else { return }
+        group.loop.metrics.borrowTimeouts += 1
+        waiter.client.borrowFailed(.timedOut)
     }
 
     /// Frees the slots of connections whose initial query takes longer than any client waits.
