@@ -53,8 +53,6 @@ package final class VolumeBackup: Sendable {
     }
 
     private static let attempts = 3
-    /// A volume has one backup at a time.
-    private static let leaseHolder: UInt64 = 1
 
     private let volume: VolumeID
     private let catalog: BackupCatalog
@@ -187,7 +185,7 @@ package final class VolumeBackup: Sendable {
         }
         // The upload may take hours. This LSN must stay readable while the storage nodes merge layers.
         let upload = Upload(reader: reader, tail: tail, owner: state.owner)
-        let groups = try reader.holding(tail.lsn, as: Self.leaseHolder) {
+        let groups = try reader.holding(tail.lsn) {
             try archive(upload, after: last, &state.unfinished, progress)
         }
         let first = last?.first ?? tail.lsn.value

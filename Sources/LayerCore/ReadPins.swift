@@ -7,7 +7,7 @@ public import VolumeModel
 /// Each is held under a lease, so that a holder that dies does not hold it for ever; a holder that lives renews in
 /// time. Times are the caller's monotonic nanoseconds.
 public struct ReadPins: Sendable {
-    /// The longest lease, nanoseconds, and the most holders per volume. To compare all its copies may take a day.
+    /// The longest lease, nanoseconds, and the most holders per volume.
     public static let leaseMax: Int64 = 86_400_000_000_000
     public static let holdersMax = 1024
 
@@ -34,10 +34,8 @@ public struct ReadPins: Sendable {
         return true
     }
 
-    /// Ends a holder's lease, unless that is on a later LSN: a successor with the same number has replaced it then.
-    public mutating func release(_ lsn: LSN, of volume: VolumeID, by number: UInt64) {
-        let holder = Holder(volume: volume, number: number)
-        if let lease = leases[holder], lease.lsn <= lsn { leases[holder] = nil }
+    public mutating func release(_ volume: VolumeID, by number: UInt64) {
+        leases[Holder(volume: volume, number: number)] = nil
     }
 
     /// Releases all that is held of a volume.

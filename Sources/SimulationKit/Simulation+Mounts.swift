@@ -62,7 +62,7 @@ extension Simulation {
         switch call {
         case .pin(let mount): pin(mount, at: node)
         case .release(let mount):
-            node.pins.release(mount.lsn, of: Self.volume, by: mount.holder)
+            node.pins.release(Self.volume, by: mount.holder)
             for case let segment? in node.segments { segment.leases.removeAll { $0.holder == mount.holder } }
         case .read(let group, let file, let lsn, let complete):
             guard let segment = node.segments[Int(group.value)],

@@ -29,18 +29,9 @@ import VolumeModel
     @Test func `two mounts at one LSN hold it until both are gone`() {
         var pins = ReadPins()
         for holder: UInt64 in [1, 2] { #expect(pins.hold(LSN(30), of: volume, by: holder, from: 0, for: 100) == true) }
-        pins.release(LSN(30), of: volume, by: 1)
+        pins.release(volume, by: 1)
         #expect(pins.points(of: volume, now: 1) == [LSN(30)])
-        pins.release(LSN(30), of: volume, by: 2)
-        #expect(pins.points(of: volume, now: 1) == [])
-    }
-
-    @Test func `a superseded holder cannot release its successor's lease`() {
-        var pins = ReadPins()
-        for lsn in [LSN(30), LSN(40)] { #expect(pins.hold(lsn, of: volume, by: 1, from: 0, for: 100) == true) }
-        pins.release(LSN(30), of: volume, by: 1)
-        #expect(pins.points(of: volume, now: 1) == [LSN(40)])
-        pins.release(LSN(40), of: volume, by: 1)
+        pins.release(volume, by: 2)
         #expect(pins.points(of: volume, now: 1) == [])
     }
 
@@ -55,7 +46,7 @@ import VolumeModel
         #expect(pins.hold(LSN(30), of: volume, by: UInt64.max, from: 100, for: 100) == true)
     }
 
-    @Test func `a lease can last a day, long enough to compare all copies of a volume`() {
+    @Test func `a lease can last a day`() {
         var pins = ReadPins()
         let day: Int64 = 86_400_000_000_000
         #expect(pins.hold(LSN(30), of: volume, by: 1, from: 0, for: day) == true)

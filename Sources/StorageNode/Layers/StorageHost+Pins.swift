@@ -22,7 +22,7 @@ extension StorageHost {
         let now = bx_monotonic_ns()
         let segments = try state.withLock { state throws(CallFailure) -> [(id: SegmentID, layers: LayerStore)] in
             guard seconds > 0 else {
-                state.pins.release(lsn, of: volume, by: holder)
+                state.pins.release(volume, by: holder)
                 // Drivers count these answers to learn whether they reach a write quorum.
                 guard state.hears(node) else { throw CallFailure("\(node) is down") }
                 return []

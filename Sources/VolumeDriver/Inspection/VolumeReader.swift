@@ -39,13 +39,11 @@ package final class VolumeReader: Sendable {
     /// All nodes, reachable or not.
     package var nodes: [NodeID] { transport.nodes }
 
-    /// Keeps an LSN readable while `body` runs, for a day at most.
-    /// - Parameter holder: a holder has one lease per volume, so a fixed one replaces the lease of a killed process
-    package func holding<T>(
-        _ lsn: LSN, as holder: UInt64 = .random(in: 1 ... .max), _ body: () throws -> T
-    ) rethrows -> T {
-        pin(lsn, holder: holder, seconds: 86_400)
-        defer { pin(lsn, holder: holder, seconds: 0) }
+    /// Keeps an LSN readable while `body` runs.
+    /// - Parameter leaseSeconds: for how long it stays so if this process is killed
+    package func holding<T>(_ lsn: LSN, leaseSeconds: UInt32? = nil, _ body: () throws -> T) rethrows -> T {
+        let lease = ReadLease(lsn, from: self, seconds: leaseSeconds ?? ReadLease.seconds)
+        defer { lease.release() }
         return try body()
     }
 

@@ -7,9 +7,8 @@ package import VolumeModel
 
 /// A volume's files as of one LSN, read from its storage nodes without a mount.
 ///
-/// The nodes keep that LSN readable under a lease, which reading renews and which runs out by itself.
+/// The nodes keep that LSN readable for as long as the view exists.
 package struct VolumeView: Sendable {
-    private static let leaseSeconds: UInt32 = 600
     /// How long to retry: a node that lacks the blocks may be catching up or starting.
     private static let patience: Duration = .seconds(30)
 
@@ -18,8 +17,7 @@ package struct VolumeView: Sendable {
     private let reader: VolumeReader
     private let chunkBytes: UInt64
     private let ends: [GroupID: LSN]
-    private let holder = UInt64.random(in: 1 ... .max)
-    private var renewed = ContinuousClock.now
+    private let lease: ReadLease
     /// The node that answered last comes first.
     private var nodes: [NodeID]
 
@@ -29,7 +27,7 @@ package struct VolumeView: Sendable {
         self.lsn = lsn
         self.chunkBytes = chunkBytes
         nodes = reader.nodes
-        reader.pin(lsn, holder: holder, seconds: Self.leaseSeconds)
+        lease = ReadLease(lsn, from: reader)
         _ = try reader.tail(reaching: lsn)
         ends = try reader.ends(at: lsn)
         namespace = try reader.namespace(at: lsn, from: nodes, complete: ends[.namespace] ?? .zero)
@@ -39,10 +37,6 @@ package struct VolumeView: Sendable {
     ///
     /// - Parameter range: in bytes, with a block-aligned start
     package mutating func read(_ file: FileID, _ range: Range<UInt64>) throws -> [UInt8] {
-        if renewed.duration(to: .now) > .seconds(Self.leaseSeconds / 10) {
-            reader.pin(lsn, holder: holder, seconds: Self.leaseSeconds)
-            renewed = .now
-        }
         let (chunk, blockBytes) = (range.lowerBound / chunkBytes, UInt64(BlockAnswer.blockBytes))
         let length = min(range.upperBound, (chunk + 1) * chunkBytes) - range.lowerBound
         let group = namespace.group(of: file, chunk: chunk) ?? .namespace
