@@ -113,6 +113,8 @@ package final class VolumeDriver: Sendable {
     let changes = EventCount()
     /// Signalled when the driver fails or detaches. Separate from `changes`, which is signalled on every commit.
     let ended = EventCount()
+    /// When the pump entered the transport, in monotonic nanoseconds; `max` while it is elsewhere.
+    let inTransportSince = Atomic(Int64.max)
     /// Held while a mount reads the namespace again, which all its fetch threads may need at once.
     let refreshing = Mutex<Void>(())
     let pump = StoppableThread()
@@ -321,6 +323,8 @@ package final class VolumeDriver: Sendable {
             let counters = core.ring?.counters
             let end = core.writer?.end ?? core.vdl
             var waiting = core.phase == .recovering ? core.takeoverProgress(among: nodes) : nil
+            let overdue = bx_monotonic_ns() - 300_000_000
+            if inTransportSince.load(ordering: .relaxed) < overdue { waiting = "commits wait for the nodes' disks" }
             if let batch = core.inFlight.first, let writer = core.writer {
                 let behind = Set(
                     batch.parts.flatMap { part in
@@ -331,9 +335,7 @@ package final class VolumeDriver: Sendable {
                 let sizes = batch.parts.compactMap { writer.membership(of: $0.header.group)?.sets[0].count }
                 let copies = sizes.min() ?? Membership.copies
                 // Fewer than four copies right after sending is normal; say so only if it lasts.
-                if behind.count > copies - Membership.writeQuorum,
-                    bx_monotonic_ns() - batch.sent > 300_000_000
-                {
+                if behind.count > copies - Membership.writeQuorum, batch.sent < overdue {
                     waiting =
                         "commits wait for 4 of \(copies) copies: no answer from "
                         + behind.sorted().map(\.description).joined(separator: ", ")

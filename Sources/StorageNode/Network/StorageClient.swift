@@ -72,6 +72,8 @@ package final class StorageClient: Sendable {
     /// Whether the process was on another machine when it was reached last.
     package var isRemote: Bool { wasRemote.load(ordering: .relaxed) }
 
+    package var isConnected: Bool { link != nil }
+
     /// Whether there is a connection and it is not congested.
     package var isWritable: Bool { link.map { !$0.isCongested } ?? false }
 

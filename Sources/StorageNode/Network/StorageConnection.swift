@@ -85,7 +85,7 @@ final class StorageConnection {
     }
 
     private func answer(_ request: UInt64, _ call: ServiceCall) {
-        pools.pool(of: call).submit { [host, link] in
+        let job: @Sendable () -> Void = { [host, link] in
             do {
                 let body = try host.answer(call)
                 for frame in Frame.answer(to: request, body) { link.send(frame) }
@@ -93,6 +93,8 @@ final class StorageConnection {
                 link.send(.result(request, isError: true, ByteBuffer(string: "\(error)")))
             }
         }
+        // Drivers probe with this call, which needs no disk and must not queue behind those that wait for one.
+        if case .pin(_, _, _, _, seconds: 0) = call { job() } else { pools.pool(of: call).submit(job) }
     }
 }
 

@@ -11,6 +11,7 @@ internal import NamespaceCore
 internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
+internal import Synchronization
 internal import Threads
 internal import VolumeModel
 
@@ -121,7 +122,7 @@ extension VolumeDriver {
     func pumpOnce() -> Bool {
         let batch = core.withLock { gather(&$0) }
         guard let batch else { return false }
-        transport.append(batch.parts, vdl: batch.vdl)
+        inTransport { transport.append(batch.parts, vdl: batch.vdl) }
         return true
     }
 
@@ -239,7 +240,14 @@ extension VolumeDriver {
             let message = SegmentMessage.vdl(core.vdl, epoch: core.epoch)
             return due.map { SegmentCommand(id: id($0.group, $0.node), message: message) }
         }
-        transport.send(commands)
+        inTransport { transport.send(commands) }
+    }
+
+    /// With in-process nodes, the pump may go on to flush for other volumes after its own batch is acknowledged.
+    private func inTransport(_ body: () -> Void) {
+        inTransportSince.store(bx_monotonic_ns(), ordering: .relaxed)
+        body()
+        inTransportSince.store(.max, ordering: .relaxed)
     }
 
     /// Ensures that a group has room for new chunks.

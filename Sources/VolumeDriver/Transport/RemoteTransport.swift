@@ -109,12 +109,15 @@ final class RemoteTransport: StorageTransport {
         guard let index = directory.index(of: node) else {
             return PendingCall(answered: .failure(DriverError("no storage process hosts \(node)")))
         }
-        switch question {
-        case .blocks, .pin:
-            guard !readClients.isEmpty, readClients[index].isWritable else { fallthrough }
-            return readClients[index].ask(question, onAnswer: onAnswer)
-        default: return clients[index].ask(question, onAnswer: onAnswer)
-        }
+        let isRead =
+            switch question {
+            case .blocks: true
+            // A node that commits cannot get to must not count as reached.
+            case .pin: clients[index].isConnected
+            default: false
+            }
+        let useReads = isRead && !readClients.isEmpty && readClients[index].isWritable
+        return (useReads ? readClients : clients)[index].ask(question, onAnswer: onAnswer)
     }
 
     func isCongested(_ node: NodeID) -> Bool { !(client(of: node)?.isWritable ?? false) }
