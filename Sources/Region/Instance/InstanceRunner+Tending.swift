@@ -234,17 +234,20 @@ extension InstanceRunner {
     private func judge(_ found: ReplicaState, _ process: ChildProcess) {
         guard role.part == .reader else { return judgeSecondary(found, process) }
         let now = ContinuousClock.now
+        let source = engine.settings.replication?.source
         let deafSince = state.withLock { state -> ContinuousClock.Instant? in
+            if source != state.tending.following.source { state.tending.following = (source, now) }
             if found.isReceiving {
                 state.tending.deafSince = nil
             } else if state.tending.deafSince == nil {
                 state.tending.deafSince = now
             }
-            return state.tending.deafSince
+            // However long a failover took, the reader gets time to connect to the new writer.
+            return state.tending.deafSince.map { max($0, state.tending.following.since) }
         }
         var reason = found.dead ?? (driver?.isOvergrown == true ? "its changed pages fill the disk" : nil)
-        if reason == nil, let deafSince, now - deafSince > Self.deafPatience,
-            let source = engine.settings.replication?.source, Ports.isListening(source.port, host: source.host)
+        if reason == nil, let deafSince, now - deafSince > Self.deafPatience, let source,
+            Ports.isListening(source.port, host: source.host)
         {
             reason = "no replication stream from \(source.host), although it is listening"
             state.withLock { $0.tending.deafSince = nil }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import VolumeModel
 
 /// Monitoring of an engine that accepts connections, according to its role in the cluster.
@@ -29,6 +30,8 @@ struct Tending {
     var divergedAt: String?
     /// When the reader stopped receiving a replication stream.
     var deafSince: ContinuousClock.Instant?
+    /// Reader: the writer that it follows, and since when.
+    var following: (source: ReplicationSource?, since: ContinuousClock.Instant) = (nil, .now)
     /// Writer: the newest mark. Reader: the mark that it must reach before its read point may move.
     var mark: StreamMark?
     /// Reader: whether its read point is being moved.
