@@ -69,11 +69,17 @@ package struct BackupCatalog: Sendable {
 
     // MARK: - Volumes
 
-    /// The volumes that have any objects in the store.
+    /// The volumes that have a note, which is their first object to be written and their last to be removed.
     package func volumes() throws -> [VolumeID] {
         try store.list("clusters/").compactMap { name in
             VolumeID(text: String(name.dropFirst("clusters/".count).dropLast(".json".count)))
         }
+    }
+
+    /// The volumes that have restore points, even if their note is lost. Lists every object.
+    package func volumesWithPoints() throws -> Set<VolumeID> {
+        let names = try store.objects("vol-", after: "").map(\.name).filter { $0.contains("/points/") }
+        return Set(names.compactMap { VolumeID(text: String($0.prefix { $0 != "/" })) })
     }
 
     package static func name(_ volume: VolumeID) -> String { "clusters/\(volume).json" }

@@ -485,6 +485,20 @@ def test_no_row_is_in_plaintext_on_the_storage_nodes_or_in_the_backups(make_regi
 
 
 @pytest.mark.long
+def test_verify_reports_restore_points_whose_cluster_document_is_lost(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "only")
+    region.down()
+    store = region.directory / "backups"
+    (store / "snapshots/only.json").unlink()
+    [document] = store.glob("clusters/*.json")
+    document.unlink()
+    [volume] = verify(region, "--backups", store)
+    assert (volume["problems"], volume["isLatestAffected"]) == ({f"clusters/{document.name}": "missing"}, True)
+
+
+@pytest.mark.long
 def test_verify_finds_damage_inside_a_layer(make_region, tmp_path):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

@@ -38,13 +38,19 @@ package struct BackupCheck {
     /// - Throws: if there is nothing to check, or the store's catalog cannot be read
     package func run(cluster: String?, staging: String, progress: (String, UInt64) -> Void) throws -> [Volume] {
         let snapshots = Dictionary(grouping: try catalog.snapshots(), by: \.volume)
-        let names = Set(try catalog.volumes().map { "\($0)" }).union(snapshots.keys)
+        let names = Set(try catalog.volumesWithPoints().union(catalog.volumes()).map { "\($0)" }).union(snapshots.keys)
         var results: [Volume] = []
         for id in names.sorted().compactMap({ VolumeID(text: $0) }) {
             let note = try catalog.note(of: id)
             // Some may have been deleted while earlier volumes were read.
             let own = try snapshots["\(id)", default: []].filter { try catalog.snapshot($0.name) == $0 }
-            guard let named = note ?? own.first?.cluster else { continue }
+            guard let named = note ?? own.first?.cluster else {
+                // Only the lost note could tell whose restore points these are.
+                if cluster == nil, try !catalog.points(of: id).isEmpty {
+                    results.append(try check(id, of: "(unknown)", nil, [], staging) { _ in })
+                }
+                continue
+            }
             if let cluster, !ClusterChoice.isName(cluster, of: named.cluster, apiName: named.apiName) { continue }
             results.append(try check(id, of: named.cluster, note, own, staging) { progress(named.cluster, $0) })
         }
