@@ -154,6 +154,15 @@ def test_an_offline_node_does_not_count_towards_the_writers_quorum(start):
         wait_writer_other_than(region, old)
 
 
+def test_down_names_the_machine_that_it_cannot_reach(start):
+    region = start(writer="b").region
+    with broken_link("a", "c"):
+        region.wait_nodes("down", ["c1", "c2"])
+        until("the contact is lost", lambda: region.has_logged("lost contact with a host"))
+        said = region.command("down").stderr
+    assert "zone c does not answer" in said and "zone b" not in said
+
+
 def test_only_the_supervisor_cannot_reach_a_lone_writer(start):
     machines = start(writer="b")
     region = machines.region

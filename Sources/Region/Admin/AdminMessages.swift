@@ -133,6 +133,8 @@ package struct AdminReply: Codable, Sendable {
     package var backups: BackupReport?
     /// The snapshots that a `stop` interrupts.
     package var incompleteSnapshots: [String]?
+    /// The zones whose machines a `stop` does not reach.
+    package var silentZones: [String]?
     package var users: Int?
     package var backtrack: BacktrackReport?
     package var activity: [ActivityBatch]?

@@ -11,10 +11,11 @@ extension Supervisor {
     private static let failoverTimeout: Duration = .seconds(20)
     private static let copyTimeout: Duration = .seconds(5)
 
+    /// Whether `borealis down` has asked for the whole region to stop.
+    package var isGoingDown: Bool { isDownRequested.load(ordering: .acquiring) }
+
     /// Whether stopping this process affects only this machine.
-    package var leavesRegionRunning: Bool {
-        !isDownRequested.load(ordering: .acquiring) && !isDeposed && hostsHaveQuorum
-    }
+    package var leavesRegionRunning: Bool { !isGoingDown && !isDeposed && hostsHaveQuorum }
 
     /// Whether the reachable hosts can commit without this machine.
     private var hostsHaveQuorum: Bool { Succession.isEnough(hosts.values.count { $0.contact != nil } - 1) }

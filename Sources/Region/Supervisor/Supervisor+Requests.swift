@@ -14,6 +14,7 @@ extension Supervisor {
         case .stop:
             isDownRequested.store(true, ordering: .releasing)
             reply.incompleteSnapshots = backups.state.withLock { $0.requests.keys.sorted() }
+            reply.silentZones = hosts.filter { $0.value.contact == nil }.keys.sorted()
             SignalWaiter.requestStop()
         case .leave:
             try checkDeparture()

@@ -22,7 +22,11 @@ struct Down: ParsableCommand {
             return print("nothing is running in \(directory.path)")
         }
         awaitSnapshots()
-        for name in try requestStop(of: pid)?.incompleteSnapshots ?? [] {
+        let reply = try requestStop(of: pid)
+        for zone in reply?.silentZones ?? [] {
+            Terminal.note("the machine of zone \(zone) does not answer: if it is running, run `borealis down` there")
+        }
+        for name in reply?.incompleteSnapshots ?? [] {
             Terminal.note("the snapshot \(name) is incomplete: if it came from `backup create`, create it again")
         }
         let end = ContinuousClock.now + .seconds(timeout)

@@ -100,6 +100,8 @@ struct Up: ParsableCommand {
         guard let error = superseded else { _exit(0) }
         logger.warning("\(error)")
         try supervisor.retire()
+        // The request may have come while it was stepping down.
+        if supervisor.isGoingDown { _exit(0) }
         start.keepShim()
         try start.become(.host)
     }
