@@ -323,8 +323,11 @@ package final class VolumeDriver: Sendable {
             let counters = core.ring?.counters
             let end = core.writer?.end ?? core.vdl
             var waiting = core.phase == .recovering ? core.takeoverProgress(among: nodes) : nil
-            let overdue = bx_monotonic_ns() - 300_000_000
-            if inTransportSince.load(ordering: .relaxed) < overdue { waiting = "commits wait for the nodes' disks" }
+            let now = bx_monotonic_ns()
+            // There may be no commit at all, so report only a stall that is long enough to lead to a failover.
+            if inTransportSince.load(ordering: .relaxed) < now - 2_000_000_000 {
+                waiting = "commits wait for the nodes' disks"
+            }
             if let batch = core.inFlight.first, let writer = core.writer {
                 let behind = Set(
                     batch.parts.flatMap { part in
@@ -335,7 +338,7 @@ package final class VolumeDriver: Sendable {
                 let sizes = batch.parts.compactMap { writer.membership(of: $0.header.group)?.sets[0].count }
                 let copies = sizes.min() ?? Membership.copies
                 // Fewer than four copies right after sending is normal; say so only if it lasts.
-                if behind.count > copies - Membership.writeQuorum, batch.sent < overdue {
+                if behind.count > copies - Membership.writeQuorum, now - batch.sent > 300_000_000 {
                     waiting =
                         "commits wait for 4 of \(copies) copies: no answer from "
                         + behind.sorted().map(\.description).joined(separator: ", ")

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import StorageWire
 internal import Threads
 internal import VolumeModel
 
