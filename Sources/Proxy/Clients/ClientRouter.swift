@@ -36,7 +36,7 @@ final class ClientRouter: Sendable {
     }
 
     /// Routes a KILL from a MySQL client logged in as `user`; completes on `eventLoop`, with a `MySQLServerError` if
-    /// the statement runs on.
+    /// KILL QUERY could not stop the statement.
     func kill(
         _ number: UInt32, user: String, of group: GroupShared, queryOnly: Bool, on eventLoop: any EventLoop
     ) -> EventLoopFuture<KillOutcome> {

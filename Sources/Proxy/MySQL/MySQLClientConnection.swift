@@ -488,11 +488,12 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         lender?.discard(connection)
         if loss == .fatal { return close() }
         if wasOnDetour { return drive() }
+        let isDatabaseRefused = error.code == 1049 || error.code == 1044
+        if isDatabaseRefused { pool?.common.forgetDatabases() }
         if isWelcoming { return finishWelcome(error) }
-        if error.code == 1049 || error.code == 1044, session.settings.content.database != nil {
+        if isDatabaseRefused, session.settings.content.database != nil {
             // The database is dropped or inaccessible: continue without one, as the server would.
             session.forgetDatabase()
-            pool?.common.forgetDatabases()
             move()
             return drive()
         }
@@ -621,9 +622,11 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         let pool = lender
         let handled = loop.eventLoop.makePromise(of: Void.self)
         MySQLKill.send("KILL QUERY \(state.connectionID)", to: backend.target, as: credentials, group: group) { error in
+            // Read first: the backend may go to another client when the cancel ends.
+            let runsOn = backend.isOpen && !state.isQuiet
             backend.cancelEnded(pool, isCertain: error != MySQLKill.timedOut)
             // The KILL needs a connection of its own, which a full server refuses.
-            guard let error, backend.isOpen, !state.isQuiet else { return handled.succeed() }
+            guard let error, runsOn else { return handled.succeed() }
             handled.fail(MySQLServerError(code: 1105, state: "HY000", message: "Cannot kill the statement: \(error)"))
         }
         return handled.futureResult
