@@ -74,9 +74,6 @@ package final class LayerStore: Sendable {
         // The manifest is written before the first layer. If it is missing, keep the layers in case it is restored.
         let isNew = !names.contains { $0 == Manifest.name || $0.hasPrefix("layer-") }
         let manifest = try isNew ? Manifest() : Manifest(readingFrom: path, on: disk, identity)
-        guard manifest.layers.imagesTileKeySpace else {
-            throw LayerStoreError.badManifest("images do not tile the key space")
-        }
         // A process killed just after renaming the manifest has left the new name in the page cache only.
         if !isNew { try directory.sync() }
         let listed = Set(manifest.layers.map { LayerFormat.name($0.number) })

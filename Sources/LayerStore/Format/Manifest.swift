@@ -92,6 +92,8 @@ struct Manifest: Hashable, Sendable {
         guard length < 1 << 30 else { throw .badManifest("file is too long") }
         guard let bytes = try file.read(at: 0, count: Int(length)) else { throw .badManifest("file is truncated") }
         try self.init(decoding: bytes, identity)
+        // Unlike a segment on disk, an unfinished backup may have only some of its images.
+        guard layers.imagesTileKeySpace else { throw .badManifest("images do not tile the key space") }
     }
 
     init(decoding bytes: ByteBuffer, _ identity: SegmentID) throws(LayerStoreError) {
