@@ -38,7 +38,8 @@ package struct BackupCheck {
     /// - Throws: if there is nothing to check, or the store's catalog cannot be read
     package func run(cluster: String?, staging: String, progress: (String, UInt64) -> Void) throws -> [Volume] {
         let snapshots = Dictionary(grouping: try catalog.snapshots(), by: \.volume)
-        let names = Set(try catalog.volumesWithPoints().union(catalog.volumes()).map { "\($0)" }).union(snapshots.keys)
+        let withPoints = cluster == nil ? try catalog.volumesWithPoints() : []
+        let names = Set(try withPoints.union(catalog.volumes()).map { "\($0)" }).union(snapshots.keys)
         var results: [Volume] = []
         for id in names.sorted().compactMap({ VolumeID(text: $0) }) {
             let note = try catalog.note(of: id)

@@ -27,7 +27,7 @@ final class ReadLease: Sendable {
 
     deinit { ended.open() }
 
-    /// Gives the lease up now, rather than letting it run out. Waits for the nodes.
+    /// Gives the lease up, and waits for the nodes. If a renewal is under way, it may still have to run out.
     func release() {
         ended.open()
         pin(0)
