@@ -109,7 +109,7 @@ def test_a_long_queue_of_clients_that_need_no_server_does_not_overflow_the_stack
     """The first waiter makes the text known, so each of the others returns the backend as soon as it gets it."""
     maria = maria_impatient
     maria.config.write_text(maria.config.read_text().replace("timeout_seconds: 3", "timeout_seconds: 60"))
-    # New threads get stacks of this size. With the usual 8 MiB, it would take 6,000 clients.
+    # New threads get stacks of this size. With the usual 8 MiB, it would take thousands of clients.
     limits = resource.getrlimit(resource.RLIMIT_STACK)
     resource.setrlimit(resource.RLIMIT_STACK, (512 << 10, limits[1]))
     try:
