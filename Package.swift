@@ -134,7 +134,7 @@ let package = Package(
             ], swiftSettings: hotPath),
         .target(
             name: "ObjectStore",
-            dependencies: ["AWSProtocol", "Files", httpClient, crypto, nioCore, nioFoundation, nioHTTP1],
+            dependencies: ["AWSProtocol", "ClientText", "Files", httpClient, crypto, nioCore, nioFoundation, nioHTTP1],
             swiftSettings: house),
         .target(
             name: "Backup",
@@ -156,7 +156,7 @@ let package = Package(
             dependencies: [
                 "AWSProtocol", "Backup", "ObjectStore", "Endpoints", "Engines", "StorageNode", "VolumeDriver",
                 "NamespaceCore", "LogWire", "Keyring", "PostgresWire", "ProxyCore", "VolumeModel", "NetworkModel",
-                "CBorealis", "Files", "Threads", nioCore, x509, asn1, crypto, grdb, logging,
+                "CBorealis", "ClientText", "Files", "Threads", nioCore, x509, asn1, crypto, grdb, logging,
             ], swiftSettings: management),
         .target(
             name: "SQLClient", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "Engines", nioCore],
@@ -200,7 +200,8 @@ let package = Package(
         .testTarget(
             name: "ControlPlaneTests",
             dependencies: [
-                "ControlPlane", "AWSProtocol", "Engines", "Keyring", "NetworkModel", "SQLClient", crypto, logging,
+                "ControlPlane", "AWSProtocol", "ClientText", "Engines", "Keyring", "NetworkModel", "SQLClient", crypto,
+                logging,
             ]),
         .testTarget(
             name: "EndpointsTests",

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// AWS's JSON protocols, 1.0 and 1.1: a JSON object each way, the operation in `X-Amz-Target`.
 package enum JSONCodec {
     /// The operation that a target names: `PREFIX.Operation`.
@@ -152,12 +154,11 @@ package enum JSONCodec {
 
     /// Appends the text as a JSON string.
     package static func quote(_ text: String, into bytes: inout [UInt8]) {
-        let digits = Array("0123456789abcdef".utf8)
         bytes.append(UInt8(ascii: "\""))
         for byte in text.utf8 {
             switch byte {
             case UInt8(ascii: "\""), UInt8(ascii: "\\"): bytes += [UInt8(ascii: "\\"), byte]
-            case 0..<32: bytes += Array("\\u00".utf8) + [digits[Int(byte >> 4)], digits[Int(byte & 15)]]
+            case 0..<32: bytes += "\\u00\([byte].hexadecimal)".utf8
             default: bytes.append(byte)
             }
         }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 internal import Crypto
 
 /// AWS's Signature Version 4: verification, in the header and presigned, and signing in the header.
@@ -288,12 +289,5 @@ extension SignatureV4 {
         }
 
         private static func incomplete(_ message: String) -> AWSError { AWSError("IncompleteSignature", message) }
-    }
-}
-
-extension Sequence<UInt8> {
-    package var hexadecimal: String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(decoding: flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
     }
 }

@@ -8,16 +8,8 @@ extension String {
 
     package var isASCII: Bool { utf8.allSatisfy { $0 < 0x80 } }
 
-    /// The UTF-8 bytes in hexadecimal.
-    package var hexUTF8: String {
-        func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? UInt8(ascii: "0") : UInt8(ascii: "A") - 10) }
-        return String(unsafeUninitializedCapacity: 2 * utf8.count) { text in
-            for (index, byte) in utf8.enumerated() {
-                (text[2 * index], text[2 * index + 1]) = (digit(byte >> 4), digit(byte & 15))
-            }
-            return 2 * utf8.count
-        }
-    }
+    /// The UTF-8 bytes in hexadecimal, as MySQL's `HEX` returns them.
+    package var hexUTF8: String { utf8.uppercaseHexadecimal }
 
     package var exact: ExactText { ExactText(text: self) }
 

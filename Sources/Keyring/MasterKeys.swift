@@ -2,6 +2,7 @@
 
 internal import Crypto
 package import Foundation
+internal import VolumeModel
 
 /// The master keys of a region: its own, which is always there, and those that customers have made.
 ///
@@ -17,7 +18,7 @@ package struct MasterKeys: Sendable {
     private(set) var customers: [CustomerKey] = []
 
     package init(now: Date) {
-        let digits = MasterKey.random(bytes: 8).map { String(format: "%02x", $0) }.joined()
+        let digits = MasterKey.random(bytes: 8).map(\.paddedHexadecimal).joined()
         own = MasterKey(id: Self.ownPrefix + digits, now: now)
     }
 

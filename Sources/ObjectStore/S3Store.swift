@@ -2,6 +2,7 @@
 
 internal import AWSProtocol
 internal import AsyncHTTPClient
+internal import ClientText
 internal import Crypto
 internal import Foundation
 internal import Glibc

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 import Crypto
 
 /// The digests PostgreSQL's password methods are made of.
@@ -13,14 +14,14 @@ public enum PasswordDigests {
 
     /// The hexadecimal part of what `pg_authid.rolpassword` holds for an md5 password.
     public static func storedMD5(user: String, password: Secret) -> String {
-        hex(Insecure.MD5.hash(data: password.bytes + Array(user.utf8)))
+        Insecure.MD5.hash(data: password.bytes + Array(user.utf8)).hexadecimal
     }
 
     /// Whether `text` has the form of an md5 password in `pg_authid.rolpassword`, including the prefix.
     public static func isMD5(_ text: String) -> Bool { text.hasPrefix("md5") && text.utf8.count == 35 }
 
     public static func md5(stored: String, salt: [UInt8]) -> String {
-        "md5" + hex(Insecure.MD5.hash(data: Array(stored.utf8) + salt))
+        "md5" + Insecure.MD5.hash(data: Array(stored.utf8) + salt).hexadecimal
     }
 
     /// Hi() of RFC 5802: PBKDF2-HMAC-SHA-256 of one block.
@@ -51,15 +52,5 @@ public enum PasswordDigests {
         var difference: UInt8 = 0
         for index in 0..<left.count { difference |= left[index] ^ right[index] }
         return difference == 0
-    }
-
-    public static func hex(_ digest: some Sequence<UInt8>) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        var text: [UInt8] = []
-        for byte in digest {
-            text.append(digits[Int(byte >> 4)])
-            text.append(digits[Int(byte & 15)])
-        }
-        return String(decoding: text, as: UTF8.self)
     }
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import AWSProtocol
+import ClientText
 import ControlPlane
 import Crypto
 import Foundation

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 internal import Files
 internal import Foundation
 internal import PostgresWire
@@ -31,7 +32,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
         /// A credential that lets either region fetch the other's files of one global cluster. It grants nothing else,
         /// because engine accounts have access to it.
         func volumeAuthorization(for global: String) -> String {
-            RegionMessage.scheme + PasswordDigests.hex(PasswordDigests.hmac(Array(key.utf8), global.utf8))
+            RegionMessage.scheme + PasswordDigests.hmac(Array(key.utf8), global.utf8).hexadecimal
         }
     }
 

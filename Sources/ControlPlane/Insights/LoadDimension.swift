@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import AWSProtocol
+internal import ClientText
 internal import Crypto
 internal import Engines
 internal import Foundation

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Events serialized as JSON for a stream. Written by hand, because an encoder would take longer than a short
 /// statement.
 package struct ActivityText: Sendable {
@@ -89,9 +91,7 @@ package struct ActivityText: Sendable {
             switch byte {
             case 34, 92: events += [92, byte]
             case 10: events += [92, 110]
-            case 0..<32:
-                events += "\\u00".utf8
-                events += [48 + byte >> 4, "0123456789abcdef".utf8.map { $0 }[Int(byte & 15)]]
+            case 0..<32: events += "\\u00\([byte].hexadecimal)".utf8
             default: events.append(byte)
             }
         }

@@ -114,8 +114,6 @@ struct MariaAccounts {
 
     /// The format of mysql.global_priv: an asterisk, then the double SHA-1 in uppercase hex.
     static func hash(of password: String) -> String {
-        "*"
-            + Insecure.SHA1.hash(data: Array(Insecure.SHA1.hash(data: Array(password.utf8))))
-            .map { $0 < 16 ? "0" + String($0, radix: 16) : String($0, radix: 16) }.joined().uppercased()
+        "*" + Insecure.SHA1.hash(data: Array(Insecure.SHA1.hash(data: Array(password.utf8)))).uppercaseHexadecimal
     }
 }

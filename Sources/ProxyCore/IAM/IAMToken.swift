@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import PostgresWire
 
 /// Provides signing secrets. The proxy does not need to know who owns an access key.
@@ -113,14 +114,14 @@ public struct IAMToken: Sendable {
     }
 
     private func sign(_ secret: Secret) -> String {
-        let emptyBody = PasswordDigests.hex(PasswordDigests.sha256([]))
+        let emptyBody = PasswordDigests.sha256([]).hexadecimal
         let request = "GET\n/\n\(canonicalQuery)\nhost:\(host)\n\nhost\n\(emptyBody)"
         let scope = "\(date)/\(region)/rds-db/aws4_request"
-        let digest = PasswordDigests.hex(PasswordDigests.sha256(Array(request.utf8)))
+        let digest = PasswordDigests.sha256(Array(request.utf8)).hexadecimal
         var key = Array("AWS4".utf8) + secret.bytes
         for part in [date, region, "rds-db", "aws4_request"] { key = PasswordDigests.hmac(key, part.utf8) }
         let text = "AWS4-HMAC-SHA256\n\(timestamp)\n\(scope)\n\(digest)"
-        return PasswordDigests.hex(PasswordDigests.hmac(key, text.utf8))
+        return PasswordDigests.hmac(key, text.utf8).hexadecimal
     }
 
     private static func decoded(_ text: Substring) -> String? {

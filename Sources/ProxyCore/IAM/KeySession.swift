@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import PostgresWire
 
 /// The part of a session token that describes its temporary access key: the long-term parent key and the expiry time.
@@ -33,6 +34,6 @@ public struct KeySession: Sendable {
     /// - Parameter id: the temporary key's ID
     public func secret(of id: String, from parentSecret: Secret) -> Secret {
         let digest = PasswordDigests.hmac(parentSecret.bytes, "session/\(id)/\(expires)".utf8)
-        return Secret(String(PasswordDigests.hex(digest).prefix(40)))
+        return Secret(String(digest.hexadecimal.prefix(40)))
     }
 }

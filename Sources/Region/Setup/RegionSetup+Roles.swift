@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import AWSProtocol
 internal import Backup
+internal import ClientText
 internal import Crypto
 internal import Engines
 internal import Foundation
