@@ -14,7 +14,7 @@ TESTS = $(OUT)/unit $(OUT)/mirror $(OUT)/calls $(OUT)/requests $(OUT)/bench
 all: $(LIBRARY) $(PLUGIN)
 
 $(LIBRARY): $(SOURCES) $(HEADERS) $(OUT)/exports.map
-	$(CC) $(FLAGS) -fvisibility=hidden -fPIC -shared -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--version-script=$(OUT)/exports.map -o $@.new $(SOURCES) -lpthread -ldl
+	$(CC) $(FLAGS) -fvisibility=hidden -fPIC -shared -Wl,-z,relro,-z,now,-z,initfirst -Wl,--as-needed -Wl,--version-script=$(OUT)/exports.map -o $@.new $(SOURCES) -lpthread -ldl
 	mv $@.new $@
 
 # MariaDB's plugin for logins with IAM tokens.

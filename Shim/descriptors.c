@@ -112,6 +112,8 @@ static enum bx_where where_is(int fd, enum bx_where if_unknown) {
     return place.where;
 }
 
+bool bx_is_in_volume(int fd) { return bx_volume_item_at(fd) || (bx_active() && where_is(fd, BX_OUTSIDE) == BX_VOLUME); }
+
 int bx_track_if_in_volume(int fd) {
     struct stat st;
     if (fstat(fd, &st) != 0 || st.st_dev != (S_ISDIR(st.st_mode) ? bx.root_device : bx.ring->file_device)) return 0;

@@ -63,6 +63,13 @@ static int take(int fd, int flags, const char *path, struct stat *st) {
 }
 
 static int create(int dir, const char *path, const char *relative, int flags, int asked, mode_t mode) {
+    // The log needs the true name, but the current directory may have been renamed since it was entered.
+    struct bx_place truth;
+    if (bx_place_exactly(dir, path, &truth) != 0) return -1;
+    if (truth.where != BX_VOLUME || strcmp(truth.relative, relative) != 0) {
+        errno = ELOOP;
+        return -1;
+    }
     if (bx.refused_path[0] && strcmp(relative, bx.refused_path) == 0) {
         errno = EPERM;
         return -1;
@@ -89,7 +96,7 @@ static int create(int dir, const char *path, const char *relative, int flags, in
     return fd;
 }
 
-// `path` is what the caller gave, `relative` its name in the volume if no symbolic link is on the way (else ELOOP).
+// `path` is what the caller gave, `relative` what its text names in the volume. ELOOP if it leads elsewhere.
 static int open_volume(int dir, const char *path, const char *relative, int flags, mode_t mode) {
     if ((flags & O_TMPFILE) == O_TMPFILE) {
         errno = EOPNOTSUPP;
@@ -168,7 +175,7 @@ int bx_open_any(int dir, const char *path, int flags, mode_t mode) {
     if (place.where == BX_VOLUME) {
         fd = open_volume(dir, path, place.relative, flags, mode);
         if (fd < 0 && errno == ELOOP) {
-            // Some component is a symbolic link: find out where it leads and decide again.
+            // Usually a component is a symbolic link. Find out where the path leads and decide again.
             if ((flags & (O_NOFOLLOW | O_EXCL) ? bx_place_exactly : bx_place_following)(dir, path, &place) != 0) return -1;
             if (place.where == BX_VOLUME) fd = open_volume(AT_FDCWD, place.path, place.relative, flags, mode);
         }

@@ -5,6 +5,7 @@
 
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 // fnmatch converts to wide characters in most locales, which would dominate an open. The patterns that are used
@@ -198,6 +199,20 @@ int bx_place_exactly(int dir, const char *path, struct bx_place *place) {
     return resolved(place);
 }
 
+// Moves on to the name that a dangling link leads to, which O_CREAT would create.
+static int follow_dangling(struct bx_place *place) {
+    const enum bx_where first = place->where;
+    char target[4096], next[2 * sizeof target];
+    ssize_t n;
+    for (int hops = 0; hops < MAXSYMLINKS && (n = readlink(place->path, target, sizeof target)) > 0; hops++) {
+        const int parent = target[0] == '/' ? 0 : (int)(strrchr(place->path, '/') + 1 - place->path);
+        snprintf(next, sizeof next, "%.*s%.*s", parent, place->path, (int)n, target);
+        if (bx_place_exactly(AT_FDCWD, next, place) != 0) return -1;
+    }
+    place->where = first;
+    return resolved(place);
+}
+
 int bx_place_following(int dir, const char *path, struct bx_place *place) {
     char found[4096];
     if (path && canonical(dir, path, 0, found, sizeof found) == 0 && found[0] == '/') {
@@ -205,5 +220,5 @@ int bx_place_following(int dir, const char *path, struct bx_place *place) {
         strcpy(place->path, found);
         return resolved(place);
     }
-    return bx_place_exactly(dir, path, place);
+    return bx_place_exactly(dir, path, place) == 0 ? follow_dangling(place) : -1;
 }

@@ -125,4 +125,10 @@ void bx_start(void) {
     __atomic_store_n(&bx.ready, 2, __ATOMIC_RELEASE);
 }
 
-__attribute__((constructor(101))) static void start_early(void) { bx_start(); }
+// Runs before the constructors of all other libraries (`-z initfirst`), which may keep a standard stream, as C++ does
+// in std::cout. Not even libc has set `environ` yet.
+__attribute__((constructor(101))) static void start_early(int count, char **arguments, char **environment) {
+    (void)count, (void)arguments;
+    if (!environ) environ = environment;
+    bx_start();
+}

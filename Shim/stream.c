@@ -122,6 +122,11 @@ static bool refused(const char *what, const char *path) {
     return true;
 }
 
+// As in glibc, a stream that only appends starts at the end, and one that also reads does not.
+static void position(int fd, int flags) {
+    if ((flags & (O_APPEND | O_ACCMODE)) == (O_APPEND | O_WRONLY)) lseek(fd, 0, SEEK_END);
+}
+
 static FILE *open_stream(const char *path, const char *mode) {
     int flags = open_flags(mode);
     struct bx_place place;
@@ -136,9 +141,8 @@ static FILE *open_stream(const char *path, const char *mode) {
         int error = errno;
         bx_close_descriptor(fd);
         errno = error;
-    } else if (flags & O_APPEND) {
-        // An appending stream reports its position as if it had been at the end from the start.
-        lseek(fd, 0, SEEK_END);
+    } else {
+        position(fd, flags);
     }
     return stream;
 }
@@ -147,7 +151,13 @@ FILE *fopen(const char *path, const char *mode) { return open_stream(path, mode)
 FILE *fopen64(const char *path, const char *mode) { return open_stream(path, mode); }
 
 FILE *fdopen(int fd, const char *mode) {
-    return bx_file_at(fd) ? stream_on(fd, mode) : bx_real.fdopen(fd, mode);
+    const struct bx_fd *file = bx_file_at(fd);
+    if (!file) return bx_real.fdopen(fd, mode);
+    if (mode[0] == 'a' && !(file->flags & BX_FD_APPEND)) {
+        if (fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_APPEND) != 0) return NULL;
+        position(fd, open_flags(mode));
+    }
+    return stream_on(fd, mode);
 }
 
 // freopen changes a stream in place, which cannot turn it into a cookie stream.

@@ -96,8 +96,55 @@ static void check_repeated_write(int flags) {
     MUST(close(fd) == 0 && unlink("repeated") == 0);
 }
 
+static void check_renamed_working_directory(void) {
+    MUST(mkdir("before", 0700) == 0 && chdir("before") == 0);
+    MUST(rename("../before", "../after") == 0 && mkdir("../before", 0700) == 0);
+    const int fd = creat("file", 0600);
+    MUST(fd >= 0 && write(fd, page, 10) == 10 && close(fd) == 0 && chdir("..") == 0 && size_of("after/file") == 10);
+}
+
+static void check_dangling_links(void) {
+    char outside[] = "/tmp/shimXXXXXX", link[64], target[4096];
+    MUST(mkdtemp(outside));
+    snprintf(link, sizeof link, "%s/link", outside);
+    snprintf(target, sizeof target, "%s/dangling", getenv("BOREALIS_ROOT"));
+    MUST(symlink(target, link) == 0 && symlink("linked", "dangling") == 0);
+    FAILS(open(link, O_WRONLY | O_CREAT | O_EXCL, 0600) < 0, EEXIST);
+    const int fd = creat(link, 0600);
+    MUST(fd >= 0 && write(fd, page, 10) == 10 && close(fd) == 0 && size_of("linked") == 10);
+    MUST(unlink(link) == 0 && rmdir(outside) == 0);
+}
+
+static void check_appending_streams(void) {
+    const int fd = creat("appended", 0600);
+    MUST(fd >= 0 && pwrite(fd, "first", 5, 0) == 5);
+    FILE *f = fdopen(fd, "a");
+    MUST(f && ftell(f) == 5 && fseek(f, 0, SEEK_SET) == 0 && fputs("second", f) >= 0 && fclose(f) == 0);
+    MUST(size_of("appended") == 11);
+    f = fopen("appended", "a+");
+    MUST(f && fgetc(f) == 'f' && fclose(f) == 0);
+}
+
+// libc opens these descriptors itself.
+static void check_listing_sync(void) {
+    const volatile bx_ring *ring = map_ring();
+    const int fd = open(".", O_RDONLY);
+    uint64_t before = ring->syncs;
+    MUST(fsync(fd) == 0 && close(fd) == 0);
+    const uint64_t expected = ring->syncs - before; // none on a mount
+    DIR *listing = opendir(".");
+    before = ring->syncs;
+    MUST(listing && fsync(dirfd(listing)) == 0 && ring->syncs - before == expected && closedir(listing) == 0);
+}
+
+// Like std::cin and std::cout, which a library's constructor binds before a preloaded library's normally runs.
+static FILE *early_input, *early_output;
+static void bind_streams(void) { early_input = stdin, early_output = stdout; }
+__attribute__((used, section(".preinit_array"))) static void (*const bind_early)(void) = bind_streams;
+
 // Copies through libc's standard streams when they refer to volume files, by inheritance or dup2.
 static int copy_standard_streams(const char *to) {
+    MUST(stdin == early_input && stdout == early_output);
     if (to) MUST(dup2(open(to, O_WRONLY | O_CREAT, 0600), STDOUT_FILENO) == STDOUT_FILENO);
     for (size_t n; (n = fread(other, 1, 5000, stdin));) MUST(fwrite(other, 1, n, stdout) == n);
     MUST(fileno(stdin) == STDIN_FILENO && freopen(NULL, "rb", stdin) == stdin);
@@ -328,6 +375,7 @@ int main(int count, char **arguments) {
         exit(0);
     }
     MUST(waitpid(pid, &status, 0) == pid && status == 0 && size_of("at-exit") == 15);
+    check_appending_streams();
 
     // Copies in the kernel.
     int from = open("stream", O_RDONLY), to = open("copy", O_WRONLY | O_CREAT, 0600);
@@ -404,6 +452,8 @@ int main(int count, char **arguments) {
     MUST(fd >= 0 && write(fd, page, 3) == 3 && size_of("dotted") == 3);
     close(fd);
 
+    check_dangling_links();
+
     // Across the volume boundary.
     f = fopen("local.tmp", "w");
     MUST(f && fwrite(page, 1, sizeof page, f) == sizeof page && fclose(f) == 0);
@@ -449,5 +499,7 @@ int main(int count, char **arguments) {
     close(fd);
     DIR *listing = fdopendir(dir);
     MUST(listing && readdir(listing) && closedir(listing) == 0);
+    check_listing_sync();
+    check_renamed_working_directory();
     return 0;
 }
