@@ -17,7 +17,8 @@ extension VolumeDriver {
     private static let chunksAtOnce = 64
     /// Extents that the hand passes between two checks of whether the keeper is stopping.
     private static let extentsAtOnce = 1024
-    private static let patienceMilliseconds: Int64 = 100
+    /// Bounds of the wait for durability. The engine may be waiting for the locked chunks meanwhile.
+    private static let patienceRange = Duration.milliseconds(100)...Duration.seconds(3)
     /// The log file that the engine is writing, and the next, which it may have created ahead.
     private static let currentLogFiles = 2
     /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
@@ -27,6 +28,8 @@ extension VolumeDriver {
     struct Eviction {
         var budget: CacheBudget
         var hand = ClockSweep.Place(file: .none, offset: 0)
+        /// How long to wait for durability: twice as long as the last wait, so that a slow disk does not stop eviction.
+        var patience = VolumeDriver.patienceRange.lowerBound
         var hasReportedDisk = false
     }
 
@@ -65,7 +68,7 @@ extension VolumeDriver {
         var sweep = ClockSweep(freeing: used - CacheBudget.target(under: limit))
         let candidates = evictable(among: files)
         while sweep.beginLap() {
-            guard circle(candidates, from: &eviction.hand, &sweep, ring) else { return false }
+            guard circle(candidates, &eviction, &sweep, ring) else { return false }
         }
         eviction.budget.swept(leaving: used - min(used, sweep.freed), limit: limit, now: bx_monotonic_ns())
         return true
@@ -86,16 +89,17 @@ extension VolumeDriver {
 
     /// Advances the hand until the sweep has freed enough or the hand has gone full circle.
     /// - Returns: false if storage is not ready or the keeper is stopping
-    private func circle(
-        _ files: [CachedFile], from hand: inout ClockSweep.Place, _ sweep: inout ClockSweep, _ ring: Ring
-    ) -> Bool {
-        guard let first = files.firstIndex(where: { $0.id >= hand.file }) ?? files.indices.first else { return true }
+    private func circle(_ files: [CachedFile], _ eviction: inout Eviction, _ sweep: inout ClockSweep, _ ring: Ring)
+        -> Bool
+    {
+        let start = eviction.hand
+        guard let first = files.firstIndex(where: { $0.id >= start.file }) ?? files.indices.first else { return true }
         // If the hand starts in the middle of a file, that file's beginning comes last.
-        for file in files[first...] + files[..<(hand.offset > 0 ? first + 1 : first)] {
-            if hand.file != file.id { hand = ClockSweep.Place(file: file.id, offset: 0) }
-            while hand.file == file.id {
+        for file in files[first...] + files[..<(start.offset > 0 ? first + 1 : first)] {
+            if eviction.hand.file != file.id { eviction.hand = ClockSweep.Place(file: file.id, offset: 0) }
+            while eviction.hand.file == file.id {
                 guard sweep.remaining > 0 else { return true }
-                guard !keeper.isStopping, let bytes = try? evict(file, at: &hand, &sweep, ring) else { return false }
+                guard !keeper.isStopping, let bytes = try? evict(file, &eviction, &sweep, ring) else { return false }
                 sweep.freed += bytes
                 grantRoom(ring) { _ in bytes / 2 }
             }
@@ -108,10 +112,10 @@ extension VolumeDriver {
     /// - Returns: bytes freed
     /// - Throws: if the storage nodes do not answer in time
     private func evict(
-        _ file: CachedFile, at hand: inout ClockSweep.Place, _ sweep: inout ClockSweep, _ ring: Ring
+        _ file: CachedFile, _ eviction: inout Eviction, _ sweep: inout ClockSweep, _ ring: Ring
     ) throws -> UInt64 {
         let nextFile = ClockSweep.Place(file: FileID(file.id.value &+ 1), offset: 0)
-        let start = exchange(&hand, with: nextFile).offset
+        let start = exchange(&eviction.hand, with: nextFile).offset
         let isMount = configuration.mode != .writer
         guard try !isMount || findCounterpart(of: file), let (fd, open) = openCached(file.path, file.id, ring)
         else { return 0 }
@@ -121,12 +125,12 @@ extension VolumeDriver {
         let (chunks, next) = Self.storedChunks(fd, from: start, count: count) { extent in
             sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: open.inode, offset: extent))
         }
-        if let next { hand = .init(file: file.id, offset: next) }
+        if let next { eviction.hand = .init(file: file.id, offset: next) }
         let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
         let freed = try ring.withFreeChunks(chunks, of: open) { locked -> UInt64 in
             guard !locked.isEmpty else { return 0 }
             // Writes need these locks too, so no later entry affects the chunks.
-            try awaitDurable(ring.tail, in: ring)
+            try awaitDurable(ring.tail, in: ring, patience: &eviction.patience)
             guard let open = open.resized(fd), !mayBeSequence(open) else { return 0 }
             let spare = RangeSet(
                 locked.flatMap { at in
@@ -138,7 +142,7 @@ extension VolumeDriver {
                 guard !spare.isEmpty, try ring.evict(spare, from: open) else { return 0 }
             } catch {
                 logger.warning("cannot evict from the local cache", metadata: ["error": "\(error)"])
-                hand = nextFile
+                eviction.hand = nextFile
                 return 0
             }
             // Adjacent blocks are punched in one call, because each call blocks all writes to the file.
@@ -149,14 +153,15 @@ extension VolumeDriver {
     }
 
     /// Waits briefly, as a sync does, for everything before a position of the ring.
-    private func awaitDurable(_ position: UInt64, in ring: Ring) throws(DriverError) {
-        let deadline = bx_monotonic_ns() + Self.patienceMilliseconds * 1_000_000
-        while ring.durable < position, !keeper.isStopping, bx_monotonic_ns() < deadline {
+    private func awaitDurable(_ position: UInt64, in ring: Ring, patience: inout Duration) throws(DriverError) {
+        let start = ContinuousClock.now
+        while ring.durable < position, !keeper.isStopping, start.duration(to: .now) < patience {
             let seen = changes.value
             ring.want(position)
             ring.rouse()
             if ring.durable < position { changes.wait(seen: seen, milliseconds: 10) }
         }
+        patience = min(max(start.duration(to: .now) * 2, Self.patienceRange.lowerBound), Self.patienceRange.upperBound)
         guard ring.durable >= position, isServing(ring) else { throw DriverError("the log is not durable yet") }
     }
 
