@@ -146,6 +146,9 @@ extension Up {
             if let groupBytes, !(RegionDefaults.groupBytesMin...RegionDefaults.groupBytes).contains(groupBytes.bytes) {
                 throw ValidationError("--group-bytes is not between 1M and 10G")
             }
+            if let cacheBytes, (1..<1 << 20).contains(cacheBytes.bytes) {
+                throw ValidationError("--cache-bytes is less than 1M: add a unit, as in 2G, or pass 0 for no limit")
+            }
             if let journalBytes, !(16 << 20...1 << 40).contains(journalBytes.bytes) {
                 throw ValidationError("--journal-bytes is not between 16M and 1T")
             }
