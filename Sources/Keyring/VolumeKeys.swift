@@ -11,7 +11,7 @@ package protocol VolumeKeySource: Sendable {
     func dataKey(volume: VolumeID) throws -> SymmetricKey
 }
 
-/// Data keys unwrapped on first use and kept in memory for the life of the process.
+/// Data keys unwrapped on first use and kept in memory until their volume is deleted.
 package final class VolumeKeys: VolumeKeySource {
     private let provider: any KeyProvider
     private let wrapped: Mutex<[VolumeID: WrappedKey]>
@@ -31,6 +31,11 @@ package final class VolumeKeys: VolumeKeySource {
     /// Adds the key of a volume created since the process started. Never replaces a known key.
     package func add(_ key: WrappedKey, of volume: VolumeID) {
         wrapped.withLock { if $0[volume] == nil { $0[volume] = key } }
+    }
+
+    package func remove(_ volume: VolumeID) {
+        wrapped.withLock { $0[volume] = nil }
+        plain.withLock { $0[volume] = nil }
     }
 
     package func dataKey(volume: VolumeID) throws -> SymmetricKey {

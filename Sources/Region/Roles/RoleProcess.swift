@@ -371,7 +371,9 @@ package final class RoleProcess: Sendable {
         if let instance = instances.first(where: { $0.role.volume == volume }) {
             throw RegionError("\(instance.role.id) still uses \(volume)", remedy: "wait until it has stopped")
         }
-        try host?.removeVolume(try RoleConfiguration.volume(volume))
+        let id = try RoleConfiguration.volume(volume)
+        try host?.removeVolume(id)
+        keys.remove(id)
     }
 
     private func perform(_ command: VolumeCommand, emit: (AdminReply) -> Bool) throws -> String? {
