@@ -31,6 +31,7 @@ extension InstanceRunner {
         while process.poll() == nil {
             endIfStuck(process)
             if endIfUnreachable(process) { return }
+            for log in EngineLog.allCases { LogFile.rotate(log.path(in: engine.settings.directory)) }
             switch engine.readiness(root: attachment.root, timeoutMilliseconds: 5000) {
             case .ready:
                 guard hasShim || !ignoresShim(process, ring: attachment.ringPath) else { return abandonWithoutShim() }
@@ -42,7 +43,6 @@ extension InstanceRunner {
                 if becomeAvailable(process), engine.settings.replication != nil {
                     startThread("tend") { [self] in tend(process) }
                 }
-                for log in EngineLog.allCases { LogFile.rotate(log.path(in: engine.settings.directory)) }
                 watchDurability(of: process)
             case .notYet(let text), .silent(let text):
                 state.withLock { state in
