@@ -29,7 +29,9 @@ package final class HostAgent: Sendable {
     private let machine: LocalMachine
     private let parcels: ParcelReceiver
     /// The version of the local copy of the metadata. Its disk may hang while the others work, so `report` uses this.
-    private let copy: Mutex<MetadataVersion?>
+    private let copy = Mutex<MetadataVersion?>(nil)
+    /// Opens once `copy` is known. Reporting none before that would let older metadata overwrite it.
+    private let isCopyRead = Latch()
     private let engines: [EngineKind: RegionSetup.Installation]
     let logger: Logger
     private let children = Mutex<[String: any RoleKeeper]>([:])
@@ -37,6 +39,8 @@ package final class HostAgent: Sendable {
     private let reports = Atomic<UInt64>(0)
     private let incarnation = UInt64.random(in: .min ... .max)
     let standing: Mutex<Standing>
+    /// Whether the directory's owner has told this host to stop.
+    private let isDismissed = Atomic(false)
     /// The endpoint process's latest report.
     let endpointReport = Mutex<EndpointReport?>(nil)
     let disk = DiskProbe()
@@ -64,18 +68,20 @@ package final class HostAgent: Sendable {
         let agent = try HostAgent(
             options, invitation, directory, executable: executable, environment: environment, logger: logger)
         if let instances = try? agent.instances() { directory.removeLeftovers(except: Set(instances.keys)) }
-        let servers = try agent.start()
+        let (local, remote) = try agent.start()
         _ = signals.wait()
         let victory = agent.standing.withLock { $0.victory }
         logger.notice("the host \(victory == nil ? "is shutting down" : "is becoming the supervisor")")
-        for server in servers { server.stop() }
+        remote.stop()
         agent.stop(isHurried: victory != nil)
         do { try victory?.complete(logger: logger) } catch {
             logger.error("cannot take over the region", metadata: ["error": "\(error)"])
             agent.giveUpTurn()
         }
+        // Last, because a `down` that arrives during a takeover still counts.
+        local.stop()
         withExtendedLifetime(lock) {}
-        return victory != nil
+        return victory != nil && !agent.isDismissed.load(ordering: .acquiring)
     }
 
     private init(
@@ -87,7 +93,6 @@ package final class HostAgent: Sendable {
         parcels = ParcelReceiver(directory, logger: logger)
         try directory.prepare()
         self.invitation = try Self.accept(invitation, in: directory)
-        copy = Mutex(MetadataCopies(directory: directory, logger: logger).version())
         standing = Mutex(try Standing(self.invitation, in: directory))
         engines = try RegionSetup.installed(options, directory: directory, environment: environment)
         try ShimLibrary.install(to: directory.shim, executable: executable, environment: environment)
@@ -145,7 +150,7 @@ package final class HostAgent: Sendable {
         return given
     }
 
-    private func start() throws -> [AdminServer] {
+    private func start() throws -> (local: AdminServer, remote: AdminServer) {
         if let expiry = invitation.nearExpiry {
             logger.warning(
                 "this host's invitation expires soon: restart the region, and pass its new one to `borealis host`",
@@ -162,6 +167,7 @@ package final class HostAgent: Sendable {
             try relocateSettings(of: storage)
             keep(storage)
         }
+        startThread("metadata") { [self] in readCopy() }
         try serveEndpoints()
         let local = try AdminServer(path: directory.regionSocket) { [self] request, _ in try answerOwner(request) }
         let remote = try AdminServer(at: invitation.address, context, peer: HostLine.supervisor) {
@@ -177,7 +183,14 @@ package final class HostAgent: Sendable {
         startThread("supervisor") { [self] in watchSupervisor() }
         logger.notice(
             "the host is listening", metadata: ["zone": "\(invitation.zone)", "address": "\(invitation.address)"])
-        return [local, remote]
+        return (local, remote)
+    }
+
+    private func readCopy() {
+        if let new = MetadataCopies(directory: directory, logger: logger).version() {
+            copy.withLock { if new.knowledge >= $0?.knowledge ?? .none { $0 = new } }
+        }
+        isCopyRead.open()
     }
 
     /// If the data directory was copied or moved, the saved settings would run the process in the original.
@@ -250,7 +263,9 @@ package final class HostAgent: Sendable {
     private func answerOwner(_ request: AdminRequest) throws -> AdminReply {
         var reply = AdminReply(ok: true)
         switch request.command {
-        case .stop, .leave: SignalWaiter.requestStop()
+        case .stop, .leave:
+            isDismissed.store(true, ordering: .releasing)
+            SignalWaiter.requestStop()
         case .status: reply.region = status()
         case .endpoints:
             endpointReport.withLock { $0 = request.endpoints }
@@ -283,7 +298,11 @@ package final class HostAgent: Sendable {
             case (.activity, _):
                 guard let id = request.instance else { throw Self.unclear }
                 reply.activity = try machine.activity(of: id, without: request.done ?? [])
-            case (.host, .report?): reply.copy = copy.withLock { $0 }
+            case (.host, .report?):
+                guard isCopyRead.wait(.seconds(2)) else {
+                    throw RegionError("its copy of the metadata has not been read yet", remedy: "check its disk")
+                }
+                reply.copy = copy.withLock { $0 }
             case (.host, let command?):
                 reply.count = try perform(command, request.parcel, by: deadline)
                 reply.report = report()
@@ -363,9 +382,7 @@ package final class HostAgent: Sendable {
             let settings = try? RoleConfiguration.load(directory.configuration(RoleKind.instance.role(id)))
             try machine.removeInstance(id, settings?.instances.first?.engine)
         case .makeNodeDirectory(let path): try machine.makeNodeDirectory(path)
-        case .keep:
-            guard let new = MetadataCopies(directory: directory, logger: logger).version() else { break }
-            copy.withLock { if new.knowledge >= $0?.knowledge ?? .none { $0 = new } }
+        case .keep: readCopy()
         case .report: break
         case .heartbeat(let heartbeat): receive(heartbeat)
         // With a failed disk of its own, this host could neither take over nor vote.

@@ -13,7 +13,11 @@ internal import VolumeDriver
 /// their key ring, this host could take over the region with metadata that no key opens.
 package final class ParcelReceiver: Sendable {
     /// The stamp of one file's content. Each has its own lock, so that a hung disk holds up no file on another.
-    private final class Version: Sendable { let stamp = Mutex<Parcel.Stamp?>(nil) }
+    private final class Version: Sendable {
+        let stamp = Mutex<Parcel.Stamp?>(nil)
+        /// Whether the last attempt to write the file succeeded. Changes only under the lock.
+        let isDurable = Atomic(false)
+    }
 
     private let directory: DataDirectory
     private let logger: Logger
@@ -32,13 +36,16 @@ package final class ParcelReceiver: Sendable {
                 throw RegionError(
                     "\(place) is outside the data directory", remedy: "use the same borealis version on both machines")
             }
-            try version(of: place).stamp.withLock { stamp in
+            let version = version(of: place)
+            try version.stamp.withLock { stamp in
                 if let stamp, stamp > parcel.stamp {
                     // A later parcel of the same supervisor has all that this one has. Another supervisor's may not.
                     if stamp.start == parcel.stamp.start { return }
                     throw RegionError("a later supervisor has written \(place)", remedy: "restart `borealis host`")
                 }
-                try write(content, to: "\(directory.path)/\(place)")
+                let wasDurable = version.isDurable.exchange(false, ordering: .relaxed)
+                try write(content, to: "\(directory.path)/\(place)", wasDurable: wasDurable)
+                version.isDurable.store(true, ordering: .relaxed)
                 stamp = parcel.stamp
             }
         }
@@ -61,12 +68,13 @@ package final class ParcelReceiver: Sendable {
         }
     }
 
-    private func write(_ content: Data, to path: String) throws {
+    private func write(_ content: Data, to path: String, wasDurable: Bool) throws {
         let parent = (path as NSString).deletingLastPathComponent
         try directory.make(parent, mode: 0o700)
         if path == directory.keyring { try saveKeys(lackingIn: content) }
-        // An earlier attempt may have failed after its rename.
-        if try !ConfigurationFile.write(content, to: path) { try Directory.sync(parent) }
+        // An earlier attempt may have failed after its rename. Otherwise skip the sync, or on a slow disk every retry of
+        // a request would expire as the first did.
+        if try !ConfigurationFile.write(content, to: path), !wasDurable { try Directory.sync(parent) }
     }
 
     /// The supervisor's key ring may be an old copy, or a successor's that never heard of this machine's newest keys.

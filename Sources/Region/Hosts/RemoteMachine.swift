@@ -23,8 +23,8 @@ final class RemoteMachine: Machine {
 
     private static let silenceSeconds = 5
     private static let pauseMicroseconds: UInt32 = 250_000
-    /// Unlinking a large cache takes a while.
-    private static let removalSeconds = 120
+    /// Unlinking a large cache takes a while, and so does syncing copies of the metadata.
+    private static let diskWorkSeconds = 120
 
     let line: HostLine
     private let directory: DataDirectory
@@ -139,7 +139,7 @@ final class RemoteMachine: Machine {
         let others = [directory.keyring, "\(directory.tls)/authority.key"] + directory.controlFiles
         var parcel = try line.parcel(of: others.filter { access($0, F_OK) == 0 })
         parcel.files.merge(copies) { $1 }
-        try perform(.keep, files: parcel)
+        try perform(.keep, files: parcel, timeoutSeconds: Self.diskWorkSeconds)
     }
 
     // MARK: - Machine
@@ -178,7 +178,7 @@ final class RemoteMachine: Machine {
 
     /// Touches only the host's files: the name may belong to an instance on another machine by now.
     func removeFiles(ofInstance id: String) throws {
-        try perform(.removeInstance(id), timeoutSeconds: Self.removalSeconds)
+        try perform(.removeInstance(id), timeoutSeconds: Self.diskWorkSeconds)
     }
 
     func makeNodeDirectory(_ path: String) throws { try perform(.makeNodeDirectory(path)) }

@@ -153,12 +153,17 @@ package final class MetadataCopies: Sendable {
         return copies.max { $0.1 < $1.1 }
     }
 
-    /// Nil if this machine has no readable copy, or its disk hangs.
+    /// Nil if this machine has no readable copy. Blocks while its disk hangs.
     func version() -> MetadataVersion? {
+        try? newest().map { try MetadataStore(path: $0.path, isReadOnly: true).version() }
+    }
+
+    /// Also nil if the disk hangs.
+    private func promptVersion() -> MetadataVersion? {
         let found = Mutex<MetadataVersion?>(nil)
         let isDone = Latch()
         startThread("metadata") { [self] in
-            let version = try? newest().map { try MetadataStore(path: $0.path, isReadOnly: true).version() }
+            let version = version()
             found.withLock { $0 = version }
             isDone.open()
         }
@@ -180,7 +185,7 @@ package final class MetadataCopies: Sendable {
 
     /// Refuses metadata that is older than a copy on this machine, which may have the only keys of later volumes.
     func check(_ metadata: MetadataStore) throws {
-        guard let version = version(), try !metadata.supersedes(version) else { return }
+        guard let version = promptVersion(), try !metadata.supersedes(version) else { return }
         throw RegionError(
             "\(directory.metadata) is older than its copies",
             remedy: "move it away, and `up` restores the newest; to discard the later changes instead, and lose newer "
