@@ -105,12 +105,12 @@ extension Supervisor {
         clusterNews.signal()
     }
 
-    /// An instance's last reported status and its age.
+    /// An instance's last reported status, and for how long the supervisor has been listening for the next.
     func heard(of id: String) -> (status: InstanceStatus, ago: Duration)? {
         memory.withLock { memory in
             for heard in memory.heard.values {
                 if let status = heard.instances.first(where: { $0.id == id }) {
-                    return (status, heard.at.duration(to: .now))
+                    return (status, stalls.silence(since: heard.at))
                 }
             }
             return nil
