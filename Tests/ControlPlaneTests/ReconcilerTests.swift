@@ -90,6 +90,16 @@ import Testing
         try await settle("c")
     }
 
+    @Test(.mustEnd) func `token logins that an older copy of the state does not know are withdrawn`() async throws {
+        try await make("c", ["i"])
+        let older = fixture.keeper.state.clusters["c"]
+        _ = try await fixture.perform(
+            "ModifyDBCluster", ["DBClusterIdentifier": "c", "EnableIAMDatabaseAuthentication": true])
+        while await plane.logins.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
+        try await fixture.keeper.update { $0.clusters["c"] = older }
+        while await !plane.logins.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
+    }
+
     @Test(.mustEnd) func `the data plane has token logins only while IAM authentication is enabled`()
         async throws
     {

@@ -168,6 +168,7 @@ actor ScriptedPlane: DataPlane {
             found.failover = failovers[cluster.id]
             found.apiName = apiNames[cluster.id]
             found.instanceAPINames = instanceAPINames
+            found.hasTokenLogins = logins[cluster.id] != nil
             found.backupDays = backupDays[cluster.id]
             found.volume = volume(of: cluster.id)
             found.incarnation = "\(removals[cluster.id] ?? 0)"

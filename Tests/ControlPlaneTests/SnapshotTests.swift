@@ -68,6 +68,14 @@ import Testing
         #expect(state.snapshots["s"]?.status == .available)
     }
 
+    @Test func `a retention period that is changed just before deletion applies to the retained backups`() async throws
+    {
+        _ = try await fixture.perform("ModifyDBCluster", ["DBClusterIdentifier": "c", "BackupRetentionPeriod": 35])
+        try await delete(["SkipFinalSnapshot": true, "DeleteAutomatedBackups": false])
+        try await fixture.reconcile(plane) { $0.clusters.isEmpty }
+        #expect(await plane.backupDays["c"] == 35)
+    }
+
     @Test func `a backtrack from the command line does not cancel a final snapshot`() async throws {
         try await delete(["FinalDBSnapshotIdentifier": "s"])
         await plane.beginExchange(of: "c")

@@ -68,6 +68,10 @@ extension RDSService {
         try await checkKey(of: source)
         cluster.masterKey = try await masterKey(input) ?? source.masterKey
         cluster.masterUsername = source.masterUsername
+        // A password that was set while the source had no instance is not in its data yet.
+        cluster.password = try source.password.map {
+            try secrets.seal(secrets.open($0, context: source.resourceID), context: cluster.resourceID)
+        }
         if !input.has("BackupRetentionPeriod") { cluster.backupRetentionDays = source.backupRetentionDays }
         // The source's databases come with its data. A requested database is created if it is missing.
         let database = try Self.databaseName(input, source.engine)

@@ -30,7 +30,6 @@ package struct SnapshotRecord: StateRecord {
         self.id = id
         planeID = id
         self.cluster = cluster
-        self.cluster.password = nil
         self.created = created
         self.tags = tags
     }

@@ -92,6 +92,8 @@ package struct ObservedCluster: Sendable {
     package var apiName: String?
     /// Likewise, by instance.
     package var instanceAPINames: [String: String] = [:]
+    /// Whether `DataPlane.setLogins` was last given any.
+    package var hasTokenLogins = false
     package var engine: EngineKind
     /// Where its writer is reached on the data plane's own machine.
     package var host: String

@@ -223,17 +223,20 @@ package actor Reconciler {
         if let found {
             let allowed = keeper.state.allowedClients(of: cluster.securityGroups, at: found.port)
             if found.allowed != allowed { try await plane.setAllowed(allowed, of: cluster.planeID) }
-            if let isWanted = cluster.hasTokenLogins { try await tellLogins(of: cluster, areWanted: isWanted) }
+            // The record may be an older copy, from before they were enabled.
+            if cluster.hasTokenLogins != nil || found.hasTokenLogins { try await tellLogins(of: cluster) }
             let apiName: String? = cluster.id == cluster.planeID ? nil : cluster.id
             if found.apiName != apiName { try await plane.setAPIName(apiName, of: cluster.planeID) }
         } else {
             toldLogins.removeValue(forKey: cluster.planeID)
         }
-        guard ![.creating, .deleting].contains(cluster.status) else { return }
+        guard found != nil, cluster.status != .creating else { return }
+        // Also during deletion, because retained backups are kept for this long.
         if cluster.appliedBackupDays ?? 1 != cluster.backupRetentionDays {
             try await plane.setBackupDays(cluster.backupRetentionDays, of: cluster.planeID)
             try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
         }
+        guard cluster.status != .deleting else { return }
         // A paused member of a global cluster could neither serve replication nor learn of a role change.
         let pauseSeconds = cluster.globalCluster == nil ? cluster.pauseSeconds(with: members) : 0
         if cluster.appliedPauseSeconds ?? 0 != pauseSeconds {
@@ -290,8 +293,8 @@ package actor Reconciler {
     }
 
     /// Sends the token logins to the data plane whenever users, keys or policies have changed.
-    private func tellLogins(of cluster: ClusterRecord, areWanted: Bool) async throws {
-        let logins = areWanted ? callers.logins(at: cluster.resourceID) : nil
+    private func tellLogins(of cluster: ClusterRecord) async throws {
+        let logins = cluster.hasTokenLogins == true ? callers.logins(at: cluster.resourceID) : nil
         if let told = toldLogins[cluster.planeID], told == logins { return }
         // A call that fails may still take effect.
         toldLogins.removeValue(forKey: cluster.planeID)
@@ -318,7 +321,9 @@ package actor Reconciler {
     }
 
     private func create(_ cluster: ClusterRecord) async throws {
-        let password = try cluster.password.map { try secrets.open($0, context: cluster.resourceID) }
+        // Restored data has its source's old password. A pending one is set by the first writer.
+        let first = cluster.origin == nil ? cluster.password : nil
+        let password = try first.map { try secrets.open($0, context: cluster.resourceID) }
         guard password != nil || cluster.origin != nil else {
             throw ControlError("the record of \(cluster.id) lacks a password", remedy: "delete the cluster")
         }
@@ -331,7 +336,7 @@ package actor Reconciler {
         crash.pass("cluster-known")
         try await settle(cluster, .available, .clusterCreated) {
             $0.host = host
-            $0.password = nil
+            if first != nil { $0.password = nil }
             $0.appliedBackupDays = cluster.backupRetentionDays
         }
     }

@@ -57,7 +57,7 @@ extension DesiredState {
         guard cluster.status == .available, cluster.isLocked != true, cluster.password == nil,
             let next = cluster.masterSecret.flatMap({ secrets[$0]?.nextRotation }), next <= .now
         else { return false }
-        return !members(of: cluster.id).isEmpty
+        return !members(of: cluster.id).isEmpty && globalCluster(of: cluster)?.isHandingOver != true
     }
 }
 

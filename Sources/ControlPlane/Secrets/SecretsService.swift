@@ -228,6 +228,10 @@ struct SecretsService: HandlerService {
                     "InvalidRequestException",
                     "The DB cluster \(cluster.id) uses its primary cluster's password. Rotate it on the primary.")
             }
+            if let global = state.globalCluster(listing: cluster, in: account.region), global.isHandingOver {
+                throw fault(
+                    "InvalidRequestException", "The secret cannot be rotated during a switchover of \(global.name).")
+            }
             try state.renewPassword(of: &cluster, box, account, version: token)
             cluster.status = .resettingMasterCredentials
             state.clusters[cluster.id] = cluster

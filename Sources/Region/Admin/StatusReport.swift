@@ -102,6 +102,8 @@ package struct StatusReport: Codable, Sendable {
         /// The names that its instances have in the API, by id, where they differ; omitted if none does.
         /// They are not in `Instance`, because a stopped or locked writer has none.
         package var instanceAPINames: [String: String]?
+        /// Whether users can log in with IAM tokens; omitted if not.
+        package var hasTokenLogins: Bool?
 
         package var label: String { ClusterChoice.label(id, apiName: apiName) }
 

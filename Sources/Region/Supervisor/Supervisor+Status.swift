@@ -147,7 +147,7 @@ extension Supervisor {
                     .flatMap { ActivityIdentity($0)?.cluster },
                 allowed: record.allowed, machineURLs: machineURLs(of: record), majorVersion: record.majorVersion,
                 upgrade: record.upgrade, created: record.created, apiName: record.apiName,
-                instanceAPINames: apiNames.isEmpty ? nil : apiNames)
+                instanceAPINames: apiNames.isEmpty ? nil : apiNames, hasTokenLogins: record.logins == nil ? nil : true)
         }
     }
 

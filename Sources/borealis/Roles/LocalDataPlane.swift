@@ -44,6 +44,7 @@ struct LocalDataPlane: DataPlane {
             }
             observed.apiName = cluster.apiName
             observed.instanceAPINames = cluster.instanceAPINames ?? [:]
+            observed.hasTokenLogins = cluster.hasTokenLogins == true
             observed.backupDays = cluster.backupDays
             observed.backupDamage = cluster.backupDamage
             observed.volume = cluster.volume
