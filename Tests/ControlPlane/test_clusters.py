@@ -261,17 +261,18 @@ def test_a_lost_master_password_can_be_reset(api, postgres):
 @pytest.mark.long
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_the_password_of_a_cluster_without_instances(api, engine):
-    """The next writer uses the new password, whether the volume is empty or was initialized with the old one."""
+    """The next writer uses the new password, whether the volume is empty, was initialized with the old one, or
+    is restored from a snapshot that still has the old one."""
     name, rds = api.name(), api.rds
 
     def change(password):
         rds.modify_db_cluster(DBClusterIdentifier=name, MasterUserPassword=password, ApplyImmediately=True)
         api.wait("db_cluster_available", DBClusterIdentifier=name)
 
-    def add():
+    def add(to=name):
         rds.create_db_instance(
-            DBInstanceIdentifier=f"{name}-1", DBClusterIdentifier=name, Engine=engine, DBInstanceClass="db.r6g.large")
-        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+            DBInstanceIdentifier=f"{to}-1", DBClusterIdentifier=to, Engine=engine, DBInstanceClass="db.r6g.large")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{to}-1")
 
     rds.create_db_cluster(
         DBClusterIdentifier=name, Engine=engine, MasterUsername="app", MasterUserPassword=PASSWORD, DatabaseName="shop")
@@ -282,11 +283,17 @@ def test_the_password_of_a_cluster_without_instances(api, engine):
     rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
     api.wait("db_instance_deleted", DBInstanceIdentifier=f"{name}-1")
     change("While-filled#2")
-    add()
-    assert ask(api, name, "SELECT 1", password="While-filled#2") == 1
-    with pytest.raises((psycopg.OperationalError, pymysql.OperationalError)):
-        connect(api, name, password="While-empty#1")
-    api.delete(name)
+    rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier=name, DBClusterIdentifier=name)
+    api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=name)
+    rds.restore_db_cluster_from_snapshot(DBClusterIdentifier=f"{name}-copy", SnapshotIdentifier=name, Engine=engine)
+    for cluster in name, f"{name}-copy":
+        api.wait("db_cluster_available", DBClusterIdentifier=cluster)
+        add(cluster)
+        assert ask(api, cluster, "SELECT 1", password="While-filled#2") == 1
+        with pytest.raises((psycopg.OperationalError, pymysql.OperationalError)):
+            connect(api, cluster, password="While-empty#1")
+        api.delete(cluster)
+    rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
 
 
 def test_buffers_follow_the_memory_limit_of_the_environment(api, postgres):

@@ -2,6 +2,7 @@
 """What a full local cache keeps, and what it gives up first."""
 
 import re
+import threading
 
 import pytest
 
@@ -115,3 +116,27 @@ def test_retained_wal_is_evicted_once_it_is_archived(region):
         await_sweep(region)
         assert digests(connection, names) == before
         connection.execute("SELECT pg_drop_replication_slot('forgotten')")
+
+
+@pytest.mark.long
+def test_eviction_goes_on_while_flushes_are_slow(region):
+    done = threading.Event()
+
+    def commit():
+        with region.connect() as connection:
+            while not done.is_set():
+                connection.execute("SELECT pg_logical_emit_message(true, 'test', 'w')")
+
+    writers = [threading.Thread(target=commit) for _ in range(4)]
+    region.command("fault", "slow-disk", "a", "--ms", 400)
+    try:
+        for writer in writers:
+            writer.start()
+        with region.connect() as connection:
+            assert count(connection, "cold") == 48 * ROWS_PER_MIB
+        await_sweep(region)
+    finally:
+        done.set()
+        region.command("fault", "heal")
+        for writer in writers:
+            writer.join()

@@ -311,6 +311,23 @@ def test_a_writer_that_was_slow_to_attach_waits_for_the_supervisor(make_region):
 
 
 @pytest.mark.long
+def test_a_stall_of_the_supervisor_does_not_show_as_silent_processes(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    supervisor = region.supervisor()
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        # The requests race with the reports that have queued up.
+        for _ in range(4):
+            kill(supervisor, signal.SIGSTOP)
+            try:
+                answers = [pool.submit(region.status) for _ in range(8)]
+                time.sleep(2.5)  # the stall
+            finally:
+                kill(supervisor, signal.SIGCONT)
+            assert {region.cluster(answer.result())["status"] for answer in answers} == {"available"}
+
+
+@pytest.mark.long
 def test_a_fault_without_a_target_is_refused(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
