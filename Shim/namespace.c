@@ -194,7 +194,12 @@ static int symlink_any(const char *target, int dir, const char *path) {
     int saved = errno;
     if (!bx_active()) return bx_real.symlinkat(target, dir, path);
     if (bx_place_exactly(dir, path, &place) != 0) return -1;
-    if (place.where != BX_VOLUME) return bx_real.symlinkat(target, dir, path);
+    if (place.where == BX_OUTSIDE) return bx_real.symlinkat(target, dir, path);
+    if (place.where == BX_LOCAL) {
+        bx_complain("%s is a local name and cannot be a symbolic link: access through it would bypass the volume", path);
+        errno = EPERM;
+        return -1;
+    }
     // An absolute target also counts as leaving the volume, whose root differs between instances.
     char parent[PATH_MAX];
     strcpy(parent, place.path);
@@ -292,10 +297,12 @@ int fchmod(int fd, mode_t mode) {
     struct bx_place place;
     struct stat st, there;
     int saved = errno;
+    if (!file || fstat(fd, &st) != 0) return bx_real.fchmod(fd, mode);
+    // Without its mark, a removed file's absent blocks would be read as zeros.
+    if (bx_is_marked_incomplete(st.st_mode, st.st_nlink)) mode |= S_ISVTX;
     // A descriptor whose name is gone reads as "... (deleted)"; there is no path to record then.
-    if (!file || fstat(fd, &st) != 0 || st.st_nlink == 0 ||
-        bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0 || lstat(place.path, &there) != 0 ||
-        there.st_ino != st.st_ino) {
+    if (st.st_nlink == 0 || bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0 ||
+        lstat(place.path, &there) != 0 || there.st_ino != st.st_ino) {
         errno = saved;
         return bx_real.fchmod(fd, mode);
     }

@@ -10,6 +10,11 @@
 #include <sys/syscall.h>
 #include <time.h>
 
+// Where an open with these flags leads.
+static int resolve(int dir, const char *path, int flags, struct bx_place *place) {
+    return (flags & (O_NOFOLLOW | O_EXCL) ? bx_place_exactly : bx_place_following)(dir, path, place);
+}
+
 // openat2 tells in the same system call whether the path meant what its text says: it fails with ELOOP when any
 // component is a symbolic link.
 static int open_strictly(int dir, const char *path, int flags, mode_t mode) {
@@ -25,7 +30,7 @@ static int open_strictly(int dir, const char *path, int flags, mode_t mode) {
         if (errno != EINVAL) bx.no_openat2 = true;
     }
     struct bx_place text, truth;
-    if (bx_place_lexically(dir, path, &text) != 0 || bx_place_following(dir, path, &truth) != 0) return -1;
+    if (bx_place_lexically(dir, path, &text) != 0 || resolve(dir, path, flags, &truth) != 0) return -1;
     if (strcmp(text.path, truth.path) != 0) {
         errno = ELOOP;
         return -1;
@@ -176,7 +181,7 @@ int bx_open_any(int dir, const char *path, int flags, mode_t mode) {
         fd = open_volume(dir, path, place.relative, flags, mode);
         if (fd < 0 && errno == ELOOP) {
             // Usually a component is a symbolic link. Find out where the path leads and decide again.
-            if ((flags & (O_NOFOLLOW | O_EXCL) ? bx_place_exactly : bx_place_following)(dir, path, &place) != 0) return -1;
+            if (resolve(dir, path, flags, &place) != 0) return -1;
             if (place.where == BX_VOLUME) fd = open_volume(AT_FDCWD, place.path, place.relative, flags, mode);
         }
         if (place.where == BX_VOLUME) {

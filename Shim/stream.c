@@ -7,6 +7,7 @@
 #include "exports.h"
 
 #include <pthread.h>
+#include <stdio_ext.h>
 #include <string.h>
 
 struct cookie {
@@ -79,8 +80,12 @@ void bx_replace_standard_stream(int fd) {
     FILE *stream = originals[fd] ? NULL : stream_on(fd, fd == STDIN_FILENO ? "r" : "w");
     if (!stream) return;
     if (fd == STDERR_FILENO) setvbuf(stream, NULL, _IONBF, 0);
-    originals[fd] = *standard_stream(fd);
+    FILE *original = originals[fd] = *standard_stream(fd);
     *standard_stream(fd) = stream;
+    // libc would write what is still buffered to the new file, without the shim.
+    if (fd == STDIN_FILENO || __fpending(original) == 0) return;
+    fwrite(original->_IO_write_base, 1, __fpending(original), stream);
+    __fpurge(original);
 }
 
 // libc cannot reopen a cookie stream, so restore the original standard stream.
@@ -151,10 +156,11 @@ FILE *fopen(const char *path, const char *mode) { return open_stream(path, mode)
 FILE *fopen64(const char *path, const char *mode) { return open_stream(path, mode); }
 
 FILE *fdopen(int fd, const char *mode) {
-    const struct bx_fd *file = bx_file_at(fd);
+    struct bx_fd *file = bx_file_at(fd);
     if (!file) return bx_real.fdopen(fd, mode);
     if (mode[0] == 'a' && !(file->flags & BX_FD_APPEND)) {
-        if (fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_APPEND) != 0) return NULL;
+        // Not in the kernel, where other processes that share the descriptor would get the flag without knowing.
+        file->flags |= BX_FD_APPEND;
         position(fd, open_flags(mode));
     }
     return stream_on(fd, mode);
@@ -167,19 +173,29 @@ FILE *freopen(const char *path, const char *mode, FILE *stream) {
 }
 FILE *freopen64(const char *path, const char *mode, FILE *stream) { return freopen(path, mode, stream); }
 
-static int descriptor_of(FILE *stream) {
-    int fd = -1;
+static struct cookie *cookie_of(FILE *stream) {
+    if (BX_LIKELY(!__atomic_load_n(&cookies, __ATOMIC_ACQUIRE))) return NULL;
     lock_cookies();
-    for (struct cookie *cookie = cookies; cookie; cookie = cookie->next)
-        if (cookie->stream == stream) fd = cookie->fd;
+    struct cookie *cookie = cookies;
+    while (cookie && cookie->stream != stream) cookie = cookie->next;
     unlock_cookies();
-    return fd;
+    return cookie;
 }
+
 int fileno(FILE *stream) {
-    int fd = BX_LIKELY(!__atomic_load_n(&cookies, __ATOMIC_ACQUIRE)) ? -1 : descriptor_of(stream);
-    return fd >= 0 ? fd : bx_real.fileno(stream);
+    const struct cookie *cookie = cookie_of(stream);
+    return cookie ? cookie->fd : bx_real.fileno(stream);
 }
 int fileno_unlocked(FILE *stream) {
-    int fd = BX_LIKELY(!__atomic_load_n(&cookies, __ATOMIC_ACQUIRE)) ? -1 : descriptor_of(stream);
-    return fd >= 0 ? fd : bx_real.fileno_unlocked(stream);
+    const struct cookie *cookie = cookie_of(stream);
+    return cookie ? cookie->fd : bx_real.fileno_unlocked(stream);
+}
+
+// libc never frees its standard streams, and C++ flushes them at exit even if they are closed.
+int fclose(FILE *stream) {
+    struct cookie *cookie = stream == stdin || stream == stdout || stream == stderr ? cookie_of(stream) : NULL;
+    if (!cookie) return bx_real.fclose(stream);
+    const int flushed = fflush(stream), closed = bx_close_descriptor(cookie->fd);
+    cookie->fd = -1;
+    return flushed == 0 && closed == 0 ? 0 : EOF;
 }

@@ -31,9 +31,10 @@ static int temporary(char *path, int suffix, int flags, bool directory) {
     return -1;
 }
 
+// Also true if that is unknown, as without a free descriptor. The call then fails in the shim.
 static bool in_volume(const char *path) {
     struct bx_place place;
-    return bx_active() && bx_place_exactly(AT_FDCWD, path, &place) == 0 && place.where == BX_VOLUME;
+    return bx_active() && (bx_place_exactly(AT_FDCWD, path, &place) != 0 || place.where == BX_VOLUME);
 }
 
 int mkstemp(char *path) { return in_volume(path) ? temporary(path, 0, 0, false) : bx_real.mkstemp(path); }

@@ -55,7 +55,6 @@ struct piece {
     struct buffers *buffers;
     size_t length;
     off_t offset;
-    bool positioned; // pwrite rather than write
     bool awaited;    // a sync is likely to follow
     size_t old;      // number of bytes before the old end of the file
     off_t old_end;   // the old end of the file
@@ -70,8 +69,8 @@ static size_t store(const struct piece *piece) {
     while (done < piece->length) {
         const char *from = piece->buffers->copy + done;
         size_t left = piece->length - done;
-        ssize_t n = piece->positioned ? bx_real.pwrite(piece->fd, from, left, piece->offset + (off_t)done)
-                                      : bx_real.write(piece->fd, from, left);
+        // Never write(2): a concurrent read or seek would move the bytes away from where they are logged.
+        ssize_t n = bx_real.pwrite(piece->fd, from, left, piece->offset + (off_t)done);
         if (n < 0 && errno == EINTR) continue;
         if (n <= 0) {
             if (n == 0) errno = ENOSPC;
@@ -105,7 +104,7 @@ static bool is_absent(const struct piece *piece, size_t at) {
 // Undoes a failed write, which the engine may repeat. False if the local file no longer matches the volume.
 static bool restore(const struct piece *piece, size_t done) {
     int error = errno;
-    // A mount has not read the old content, so it gets only its size and offset back.
+    // A mount has not read the old content, so it gets only its size back.
     const size_t before = !bx_shipping() ? 0 : done < piece->old ? done : piece->old;
     bool well = true;
     // An append has no old content, so the offsets are honoured.
@@ -118,7 +117,6 @@ static bool restore(const struct piece *piece, size_t done) {
         well = bx_real.ftruncate(piece->fd, piece->old_end) == 0 && well;
     else if (done > piece->old)
         well = false;
-    if (!piece->positioned) lseek(piece->fd, piece->offset, SEEK_SET);
     errno = error;
     return well;
 }
@@ -208,8 +206,7 @@ static bool write_piece(struct piece *piece) {
         // Beyond the end there are zeros, so only what differs from zero is shipped.
         memset(old + piece->old, 0, piece->length - piece->old);
         compare(piece);
-        if (piece->count == 0 && piece->old == piece->length) // nothing changes
-            return piece->positioned || lseek(piece->fd, (off_t)piece->length, SEEK_CUR) >= 0;
+        if (piece->count == 0 && piece->old == piece->length) return true; // nothing changes
     }
     bx_entry *entry = describe(piece);
     if (!entry) return false;
@@ -291,7 +288,7 @@ valid:;
     // A file that was synced after its last write is treated as a log: expect a sync after this write too.
     const bool is_log = __atomic_exchange_n(&file->synced, false, __ATOMIC_RELAXED) || file->flags & BX_FD_SYNC;
     while (well && done < total) {
-        struct piece piece = {.fd = fd, .file = file, .buffers = buffers, .offset = offset + (off_t)done, .positioned = positioned};
+        struct piece piece = {.fd = fd, .file = file, .buffers = buffers, .offset = offset + (off_t)done};
         uint64_t room = BX_WRITE_MAX - (uint64_t)piece.offset % BX_WRITE_MAX;
         piece.length = total - done < room ? total - done : room;
         piece.awaited = is_log && done + piece.length == total;
@@ -307,6 +304,7 @@ valid:;
             bx_note_use(file, piece.offset);
             well = write_piece(&piece);
             if (well) done += piece.length;
+            if (well && !positioned) lseek(fd, at + (off_t)piece.length, SEEK_SET);
         }
         int error = errno;
         bx_unlock_span(&set);

@@ -125,6 +125,33 @@ static void check_appending_streams(void) {
     MUST(f && fgetc(f) == 'f' && fclose(f) == 0);
 }
 
+static void *seek_about(void *fd) {
+    for (int i = 0; i < 200000; i++) lseek(*(int *)fd, i % 4000, SEEK_SET);
+    return NULL;
+}
+
+// Wherever a write lands, the mirror must have it in the same place.
+static void check_writes_amid_seeks(void) {
+    int fd = creat("sought", 0600);
+    pthread_t seeker;
+    MUST(fd >= 0 && pthread_create(&seeker, NULL, seek_about, &fd) == 0);
+    for (int i = 0; pthread_tryjoin_np(seeker, NULL) != 0; i++) MUST(write(fd, page + i % 4000, 3) == 3);
+    MUST(close(fd) == 0);
+}
+
+static void check_redirected_output(void) {
+    const pid_t pid = fork();
+    if (pid == 0) {
+        MUST(fputs("pending", stdout) >= 0 && dup2(creat("redirected", 0600), STDOUT_FILENO) == STDOUT_FILENO);
+        MUST(fputs(", new", stdout) >= 0 && fclose(stdout) == 0);
+        // If the stream had been freed, the next one would take its memory.
+        MUST(fopen("redirected", "r") != stdout && fflush(stdout) == 0);
+        exit(0);
+    }
+    int status;
+    MUST(waitpid(pid, &status, 0) == pid && status == 0 && size_of("redirected") == 12);
+}
+
 // libc opens these descriptors itself.
 static void check_listing_sync(void) {
     const volatile bx_ring *ring = map_ring();
@@ -261,6 +288,7 @@ int main(int count, char **arguments) {
 
     check_repeated_write(0);
     check_repeated_write(O_APPEND);
+    check_writes_amid_seeks();
     check_log();
     check_requests();
     check_clients();
@@ -376,6 +404,7 @@ int main(int count, char **arguments) {
     }
     MUST(waitpid(pid, &status, 0) == pid && status == 0 && size_of("at-exit") == 15);
     check_appending_streams();
+    check_redirected_output();
 
     // Copies in the kernel.
     int from = open("stream", O_RDONLY), to = open("copy", O_WRONLY | O_CREAT, 0600);
@@ -438,6 +467,7 @@ int main(int count, char **arguments) {
     // Links.
     FAILS(symlink("/etc/passwd", "escape") < 0, EPERM);
     FAILS(symlink("../../x", "d/escape") < 0, EPERM);
+    FAILS(symlink("kept", "link.tmp") < 0, EPERM);
     FAILS(creat("caf\xe9", 0600) < 0, EILSEQ);
     FAILS(rename("d", "caf\xe9") < 0, EILSEQ);
     MUST(symlink("../x", "d/inside") == 0 && symlink("kept", "alias") == 0);

@@ -81,6 +81,8 @@ static void check_shortage(void) {
     while (open("/dev/null", O_RDONLY) >= 0) MUST(setrlimit(RLIMIT_NOFILE, &(struct rlimit){32, 32}) == 0);
     MUST(pwrite(fd, zeros, sizeof zeros, 8192) == sizeof zeros && fsync(fd) == 0);
     MUST(pread(fd, other, 1, 0) == 1 && other[0] == mapped_at(0));
+    char folder[] = "dirXXXXXX";
+    FAILS(!mkdtemp(folder), EMFILE);
 }
 
 // A fetch or a write that runs out of space leaves no zeros in place of absent blocks.
@@ -134,6 +136,7 @@ static void check_removal(void) {
     if (child == 0) _exit(unlink("mapped"));
     int status;
     MUST(waitpid(child, &status, 0) == child && status == 0);
+    MUST(fchmod(fd, 0600) == 0);
     if (is_whole) MUST(pread(fd, other, 2, (3 << 20) - 1) == 2 && other[0] == mapped_at((3 << 20) - 1) && other[1] == 0);
     else FAILS(pread(fd, other, 1, 2 << 20) < 0, EIO);
     char alias[64];
