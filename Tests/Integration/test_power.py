@@ -16,6 +16,7 @@ Afterwards the region must start, every acknowledged commit must be present once
 this must still hold after the cache is discarded again.
 """
 
+import concurrent.futures
 import os
 import pathlib
 import shutil
@@ -152,3 +153,19 @@ def test_power_loss(make_region, library, rng, seed, is_long, layout, tmp_path):
         amcheck(region.url)
     finally:
         bank.stop()
+
+
+@pytest.mark.long
+def test_a_snapshot_succeeds_although_every_flush_is_slow(make_region, library, tmp_path):
+    """Unlike `fault slow-disk`, the library also delays the flushes of layers."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.down()
+    region.up(environment={
+        "LD_PRELOAD": str(library), "POWER_DIRECTORY": str(region.directory / "storage"),
+        "POWER_LOG": str(tmp_path / "log"), "POWER_DELAY": "600000"})
+    with region.connect() as connection, concurrent.futures.ThreadPoolExecutor() as pool:
+        snapshot = pool.submit(region.command, "backup", "create", "slow")
+        while not snapshot.done():
+            connection.execute("SELECT pg_logical_emit_message(true, 'test', 'w')")
+        snapshot.result()

@@ -56,7 +56,7 @@ extension StorageHost {
         for _ in 0..<Self.cutsMax {
             guard let segment = settledSegment(id) else { throw CallFailure("\(id) is missing or being copied") }
             if segment.layers.previousEnd >= end { return segment }
-            cutLayers(id.groupKey)
+            cutLayers(id.groupKey, inParallel: true)
         }
         throw CallFailure("\(id) does not have layers up to \(end)")
     }

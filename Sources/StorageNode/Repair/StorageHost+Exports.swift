@@ -40,7 +40,8 @@ extension StorageHost {
 
     func beginExport(_ id: SegmentID, atLeast: LSN) throws -> ByteBuffer {
         for _ in 0..<10 {
-            cutLayers(id.groupKey)
+            // On a slow disk, one node after another would outlast the caller's patience on every attempt.
+            cutLayers(id.groupKey, inParallel: true)
             guard let segment = settledSegment(id) else { continue }
             let export = try segment.layers.export()
             let begun = releasingExports { state -> (UInt64, Floor)? in
