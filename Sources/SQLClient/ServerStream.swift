@@ -30,7 +30,7 @@ final class ServerStream {
     }
 
     /// Switches from the login timeout to the statement timeout.
-    func beginStatements() { stream.setReadTimeout(seconds: Self.statementSeconds) }
+    func beginStatements() { stream.setReadTimeout(milliseconds: Self.statementSeconds * 1000) }
 
     func write(_ buffer: ByteBuffer) throws { guard stream.write(buffer) else { throw lost } }
 

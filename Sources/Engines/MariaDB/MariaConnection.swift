@@ -20,6 +20,8 @@ final class MariaConnection {
 
     init(owning descriptor: Int32) { stream = BlockingStream(owning: descriptor) }
 
+    func setReadTimeout(milliseconds: Int) { stream.setReadTimeout(milliseconds: milliseconds) }
+
     func receive() -> ByteBuffer? {
         repeat {
             do {

@@ -28,7 +28,7 @@ struct MariaHold {
         let session = try open()
         defer { session.leave() }
         let obstacle = stop(session)
-        try session.run("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
+        try session.runSyncing("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
         let found = try body()
         if obstacle == nil { try session.run("BACKUP STAGE END") }
         return (found, obstacle)

@@ -36,7 +36,7 @@ struct MariaSecondary {
         }
         try session.run("STOP SLAVE")
         let start = try session.position("gtid_binlog_pos").skippingIdle(of: theirs)
-        try session.run("SET GLOBAL gtid_slave_pos = '\(start)'")
+        try session.runSyncing("SET GLOBAL gtid_slave_pos = '\(start)'")
         try session.run(MariaReplication.following(source, as: account, authority: authority))
         try session.run("START SLAVE")
         told = source

@@ -23,12 +23,15 @@ package final class MariaSession {
     private static let columnsMax = 1024
     /// The most memory that the rows of one result may take, and what each value takes besides its text, in bytes.
     private static let result = (bytesMax: 128 << 20, valueBytes: 64)
+    private static let syncingMilliseconds = 15_000
 
     private let connection: MariaConnection
     private let title: String
+    private let timeoutMilliseconds: Int
 
     /// Logs in. The timeout applies to each call on the connection, including this one.
     package init(_ address: Address, user: String, password: String, timeoutMilliseconds: Int) throws {
+        self.timeoutMilliseconds = timeoutMilliseconds
         let found: Int32?
         switch address {
         case .local(let path):
@@ -89,6 +92,13 @@ package final class MariaSession {
             default: rows.append(Row(try names.map { ($0, try text(from: &packet)) }) { $1 })
             }
         }
+    }
+
+    /// Runs a statement that syncs several times. On slow storage, every attempt would exceed the usual timeout.
+    func runSyncing(_ statement: String) throws {
+        connection.setReadTimeout(milliseconds: Self.syncingMilliseconds)
+        defer { connection.setReadTimeout(milliseconds: timeoutMilliseconds) }
+        try run(statement)
     }
 
     func leave() { connection.leave() }

@@ -25,8 +25,8 @@ package final class BlockingStream {
         return tls != nil
     }
 
-    package func setReadTimeout(seconds: Int) {
-        var limit = timeval(tv_sec: seconds, tv_usec: 0)
+    package func setReadTimeout(milliseconds: Int) {
+        var limit = timeval(tv_sec: milliseconds / 1000, tv_usec: milliseconds % 1000 * 1000)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
     }
 

@@ -94,6 +94,25 @@ def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, 
 
 
 @pytest.mark.long
+def test_a_secondary_with_slow_flushes_resumes_replication(regions):
+    away = regions.by_name[AWAY]
+    killed = away.writer_pid()
+    try:
+        for zone in "abc":
+            away.fault("slow-disk", zone, "--ms", 1000)
+        away.fault("crash-writer")
+        away.wait_engine(other_than=killed)
+        with regions.connect(HOME) as primary, regions.connect(AWAY) as secondary:
+            primary.execute("INSERT INTO commits.heard (n) VALUES (-7)")
+            until("the row arrives", lambda: secondary.execute("SELECT n FROM commits.heard WHERE n = -7"), 60)
+    finally:
+        away.heal()
+    with regions.connect(HOME) as primary:
+        primary.execute("DELETE FROM commits.heard WHERE n = -7")
+    agree(regions, HOME, AWAY)
+
+
+@pytest.mark.long
 def test_an_idle_transaction_does_not_stop_a_secondary_for_good(regions):
     with regions.connect(AWAY) as idle, regions.connect(HOME) as connection:
         idle.execute("BEGIN")

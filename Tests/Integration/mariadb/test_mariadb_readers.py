@@ -121,6 +121,23 @@ def test_a_reader_that_exits_is_remounted_under_load(loaded, is_long):
         agree(region, bank)
 
 
+@pytest.mark.long
+def test_a_reader_is_remounted_although_flushes_are_slow(loaded):
+    region, bank = loaded
+    old = available(region, 1)["readers"][0]["pid"]
+    bank.pause()
+    try:
+        for zone in "abc":
+            region.fault("slow-disk", zone, "--ms", 1500)
+        kill(old)
+        region.wait("the reader has restarted", lambda status: [
+            reader for reader in status["clusters"][0]["readers"]
+            if reader["pid"] not in (None, old) and reader["state"] == "available"])
+    finally:
+        region.heal()
+    agree(region, bank)
+
+
 def test_failover_by_request_loses_nothing_and_the_old_writer_follows(loaded):
     region, bank = loaded
     bank.wait_for_commits(60)
