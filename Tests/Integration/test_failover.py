@@ -268,8 +268,8 @@ def test_slow_commits_do_not_trigger_a_failover(region):
     with region.connect() as connection:
         for zone in "abc":
             region.fault("slow-disk", zone, "--ms", 2500)
-        # Together they exceed the timeout that detects a frozen writer.
-        for number in range(-3, 0):
+        # Together they exceed the timeouts that detect a frozen writer and a stuck one.
+        for number in range(-24, 0):
             connection.execute("INSERT INTO heard (n) VALUES (%s)", (number,))
         for zone in "abc":
             region.fault("slow-disk", zone, "--ms", 0)

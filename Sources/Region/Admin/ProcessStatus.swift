@@ -89,7 +89,7 @@ package struct WatchFacts: Codable, Sendable, Equatable {
     package var answeringMilliseconds: Int?
     /// Time since that probe began.
     package var probedMilliseconds: Int?
-    /// Whether commits wait for storage nodes.
+    /// Whether commits wait for storage nodes, or did a moment ago.
     package var commitsWait = false
     /// Writer: time since the volume's log last advanced. Nil unless available.
     package var stillMilliseconds: Int?

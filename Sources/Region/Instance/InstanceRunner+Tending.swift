@@ -431,10 +431,18 @@ extension InstanceRunner {
             answeringNodes: state.tending.answering?.nodes,
             answeringMilliseconds: answeringFor.map { Int($0 / .milliseconds(1)) },
             probedMilliseconds: state.tending.answering.map { Int($0.asked.duration(to: .now) / .milliseconds(1)) },
-            commitsWait: isSilent && facts?.waiting != nil,
+            commitsWait: hasWaitedLately(isWaiting: facts?.waiting != nil) && isSilent,
             stillMilliseconds: facts.map { Int(stillness($0.vdl) / .milliseconds(1)) },
             deafMilliseconds: deafSince.map { Int($0.duration(to: .now) / .milliseconds(1)) },
             mark: isWriter ? state.tending.mark : nil, isFenced: state.tending.isFenced ? true : nil)
+    }
+
+    /// Whether commits have waited for storage in the last few seconds. Between two slow flushes, none does.
+    private func hasWaitedLately(isWaiting: Bool) -> Bool {
+        state.withLock { state in
+            if isWaiting { state.tending.waited = .now }
+            return state.tending.waited.map { $0.duration(to: .now) < Self.beatInterval * 3 } ?? false
+        }
     }
 
     /// Whether the instance has failed to start for long enough to warrant a failover.

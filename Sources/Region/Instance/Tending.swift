@@ -42,6 +42,8 @@ struct Tending {
     var answering: (nodes: Int, asked: ContinuousClock.Instant, since: ContinuousClock.Instant)?
     /// Writer: whether the volume's log is advancing, regardless of the pending commit.
     var progress: LogProgress?
+    /// Writer: when commits were last seen waiting for storage nodes.
+    var waited: ContinuousClock.Instant?
     /// Whether the source, the replicas or a setting has changed since the engine was last updated.
     var hasNews = false
     /// The overrides that the engine was started with or last given.
