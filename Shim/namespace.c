@@ -68,23 +68,21 @@ static int plain_rename(int from_dir, const char *from, int to_dir, const char *
     return flags ? bx_real.renameat2(from_dir, from, to_dir, to, flags) : bx_real.renameat(from_dir, from, to_dir, to);
 }
 
-// Unique, because a crash can leave the name behind. False if it is too long.
-static bool import_name(char name[BX_PATH_MAX], const struct bx_place *target, uint64_t id) {
-    return (size_t)snprintf(name, BX_PATH_MAX, "%s.bx-import-%llu", target->relative, (unsigned long long)id) < BX_PATH_MAX;
+// Unique, because a crash can leave the name behind. In the root, because the target's directory may not exist.
+#define IMPORT_NAME_MAX 32
+static void import_name(char name[IMPORT_NAME_MAX], uint64_t id) {
+    snprintf(name, IMPORT_NAME_MAX, ".bx-import-%llu", (unsigned long long)id);
 }
 
 // A file that was local gets a name in the volume: it is created and filled under a temporary name there, so that the
 // target, which may exist, is replaced in one step as the engine expects.
 static int import(int from_dir, const char *from, struct named *source, const struct bx_place *target, bx_entry **entry) {
-    char name[BX_PATH_MAX];
+    char name[IMPORT_NAME_MAX];
     bx_entry *made;
     // On another file system the rename would fail anyway, and the inode's number may be that of a volume file.
     if (!S_ISREG(source->st.st_mode) || source->st.st_dev != bx.ring->file_device) return cross("rename", target->path);
     const uint64_t id = bx_new_file_id();
-    if (!import_name(name, target, id)) {
-        errno = ENAMETOOLONG;
-        return -1;
-    }
+    import_name(name, id);
     int fd = bx_real.openat(from_dir, from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0) return -1;
     int status = bx_begin(&made, BX_OP_CREATE, id, source->st.st_mode & 07777, name, NULL);
@@ -102,11 +100,11 @@ static int import(int from_dir, const char *from, struct named *source, const st
     return status;
 }
 
-static void undo_import(struct named *source, const struct bx_place *target) {
-    char name[BX_PATH_MAX];
+static void undo_import(struct named *source) {
+    char name[IMPORT_NAME_MAX];
     bx_entry *entry;
     const int error = errno;
-    import_name(name, target, source->id);
+    import_name(name, source->id);
     if (source->slot != BX_NO_SLOT) bx_table_remove(source->slot, source->id);
     if (bx_begin(&entry, BX_OP_UNLINK, source->id, 0, name, NULL) == 0) bx_end(entry, BX_COMMITTED);
     errno = error;
@@ -149,7 +147,7 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     else if (moves) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);
     if (status == 0 && entry && b.where == BX_VOLUME && target.fd < 0) entry->flags = BX_NEW_NAME;
     if (status == 0) status = conclude(entry, plain_rename(from_dir, from, to_dir, to, flags), saved);
-    if (status != 0 && source.id != known) undo_import(&source, &b);
+    if (status != 0 && source.id != known) undo_import(&source);
     bx_unlock_names();
     let_go(&target, moves && status == 0 && b.where == BX_VOLUME);
     let_go(&source, moves && status == 0 && b.where != BX_VOLUME);

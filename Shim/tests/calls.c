@@ -487,6 +487,7 @@ int main(int count, char **arguments) {
     // Across the volume boundary.
     f = fopen("local.tmp", "w");
     MUST(f && fwrite(page, 1, sizeof page, f) == sizeof page && fclose(f) == 0);
+    FAILS(rename("local.tmp", "nowhere/imported") < 0, ENOENT);
     MUST(rename("local.tmp", "imported") == 0);
     fd = open("imported", O_WRONLY);
     MUST(fd >= 0 && pwrite(fd, "after", 5, 100) == 5);

@@ -72,11 +72,14 @@ class TestPostgres:
 
     @pytest.mark.long
     def test_odd_files_do_not_prevent_a_restore(self, region):
-        """A read-only directory, a link that has come to point out of the volume, and an unreadable last file."""
+        """A read-only directory, a link that has come to point out of the volume, an unreadable last file, and a
+        path that a rename has made long."""
         with region.connect() as connection:
             run_in_engine(
                 connection, "mkdir -p a/b closed && echo kept >closed/file && chmod 500 closed"
                 " && ln -s ../../../x a/b/link && mv a/b b && touch ../zzz && chmod 0 ../zzz")
+            deep = "/".join(3 * [250 * "d"])
+            run_in_engine(connection, f"mkdir -p x/{deep} y/{deep} && mv x y/{deep}/")
             connection.execute("CHECKPOINT")
         region.command("backup", "create", "odd", "--cluster", "demo")
         assert query(restore(region, "odd", "--snapshot", "odd"), "SELECT pg_read_file('closed/file')") == ("kept\n",)

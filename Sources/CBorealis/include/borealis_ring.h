@@ -38,7 +38,7 @@
 #define BX_LOCKS 4096u
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
 #define BX_BLOCK 8192u                /* unit in which content is versioned by the storage nodes */
-#define BX_PATH_MAX 1024u
+#define BX_PATH_MAX 3073u             /* the namespace's longest path and a NUL: a restore creates all paths */
 /* Maximum data in one entry. Writes are split at multiples of this size, which no engine page crosses. */
 #define BX_WRITE_MAX (256u * 1024u)
 /* Maximum file size: a block less than 16 TiB, as on ext4. */
