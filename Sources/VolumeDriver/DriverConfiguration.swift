@@ -64,7 +64,7 @@ package struct Attachment: Sendable {
     package var ringPath: String
     package var vdl: LSN
     package var epoch: VolumeEpoch
-    /// Nothing was ever written to the volume.
+    /// The volume has no files and no directory but its root.
     package var isEmpty: Bool
 }
 

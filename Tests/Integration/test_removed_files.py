@@ -57,6 +57,23 @@ def test_an_engine_that_ignores_the_shim_never_becomes_available(make_region):
         assert connection.execute("TABLE t").fetchall() == [(1,)]
 
 
+def test_a_creation_that_failed_before_its_first_file_starts_over(make_region):
+    region = make_region(arguments=["--no-api"])
+    programs, flag = region.directory.with_suffix(".bin"), region.directory.with_suffix(".flag")
+    programs.mkdir()
+    for program in pathlib.Path(PG_BIN).iterdir():
+        if program.name != "initdb":
+            (programs / program.name).symlink_to(program)
+    (programs / "initdb").write_text(
+        f'#!/bin/sh\n[ -e {flag} ] && mkdir -p "$2/pg_wal" && sync "$2" && exit 1\nexec {PG_BIN}/initdb "$@"\n')
+    (programs / "initdb").chmod(0o755)
+    flag.touch()
+    region.up("--pg-bin", programs, "--timeout", 0, check=False)
+    until("initdb has failed", lambda: region.has_logged("with status 1"), context=region.describe)
+    flag.unlink()
+    region.wait_available()
+
+
 def test_a_process_restarts_without_the_log_directory(make_region):
     region = started(make_region, "zones")
     old = region.process("storage-c")

@@ -67,7 +67,7 @@ extension VolumeDriver {
             var linked: [FileID: String] = [:]
             try namespace.forEachItem { item in try lay(item, namespace, ring, linked: &linked) }
         }
-        return adopt(ring, isEmpty: namespace.fileCount == 0)
+        return adopt(ring, namespace)
     }
 
     /// A fresh ring over the directory as it is. Blocks in doubt become absent.
@@ -104,7 +104,7 @@ extension VolumeDriver {
                 try ring.enter(file, lacking: absent, doubts: doubts[id]?.map(\.bytes) ?? [])
             }
         }
-        return adopt(ring, isEmpty: namespace.fileCount == 0)
+        return adopt(ring, namespace)
     }
 
     private func isDirectory(_ path: String) -> Bool {
@@ -177,7 +177,8 @@ extension VolumeDriver {
         return "borealis-\(getuid())-\(String(name, radix: 16))-"
     }
 
-    private func adopt(_ ring: Ring, isEmpty: Bool) -> Attachment {
+    private func adopt(_ ring: Ring, _ namespace: Namespace) -> Attachment {
+        let isEmpty = namespace.fileCount == 0 && namespace.directoryCount == 1
         filePaths.withLock { $0 = FilePaths() }
         return core.withLock { core in
             core.ring = ring
@@ -192,7 +193,7 @@ extension VolumeDriver {
     /// empties those files. Some file systems (ext4 without a journal) allocate inodes slowly right after many were
     /// freed, and a failover needs the same files again. Files that would be slow to free go to the trash.
     private func keepInodes(of namespace: Namespace, on device: UInt64) throws(DriverError) {
-        let usesTrash = mayFreeSlowly
+        let usesTrash = mayFreeSlowly && namespace.entry(at: Self.trashName) == nil
         var filled = 0
         var pending = [""]
         while let directory = pending.popLast() {
