@@ -109,6 +109,26 @@ import Testing
         }
     }
 
+    @Test(.mustEnd) func `a failover to a cluster that has lost its instances comes to an end`() async throws {
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
+        let work = try startReconciler(fixture, plane)
+        defer { work.cancel() }
+        _ = try await fixture.perform("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"])
+        _ = try await fixture.perform(
+            "CreateDBCluster", ServiceFixture.cluster("c").with(["GlobalClusterIdentifier": "world"]))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        let id = try #require(fixture.keeper.state.globalClusters.keys.first)
+        let begun = try await fixture.keeper.update { state in
+            try state.globalClusters[id]?.perform(.join(region: Self.there, cluster: "far"))
+            for region in [Self.there, Self.here] { state.globalClusters[id]?.takeOver(in: region) }
+            return state.globalClusters[id]?.transition
+        }
+        #expect(begun != nil)
+        while fixture.keeper.state.globalClusters[id]?.transition != nil {
+            try await Task.sleep(for: .milliseconds(5))
+        }
+    }
+
     @Test(.mustEnd) func `a cluster can start a new global cluster while it is being detached`() async throws {
         let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
         @Sendable func create(_ name: AWSValue) async throws {

@@ -107,7 +107,7 @@ package actor GlobalReconciler {
         let isNews = try await tell(part, to: cluster)
         let writer = found?.writer
         if global.primary == account.region {
-            try await lead(global, with: writer, of: cluster.engine)
+            try await lead(global, cluster, with: writer)
             return nil
         }
         // A replay position in data that is being discarded is meaningless.
@@ -121,11 +121,13 @@ package actor GlobalReconciler {
 
     /// Updates the document of a global cluster whose primary is in this region.
     private func lead(
-        _ global: GlobalClusterRecord, with writer: ObservedCluster.Instance?, of engine: EngineKind
+        _ global: GlobalClusterRecord, _ cluster: ClusterRecord, with writer: ObservedCluster.Instance?
     ) async throws {
+        let isPromoted = writer?.isAvailable == true && writer?.replayed == nil
         if global.isHandingOver {
-            try await handOver(global, after: writer?.replayed, of: engine)
-        } else if global.transition != nil, let writer, writer.isAvailable, writer.replayed == nil {
+            try await handOver(global, after: writer?.replayed, of: cluster.engine)
+        } else if global.transition != nil, isPromoted || keeper.state.members(of: cluster.id).isEmpty {
+            // Without instances there is nothing to wait for, and an open transition would refuse every change.
             try await change(global) { $0.transition = nil }
         } else {
             for member in global.members where member.isConnected {

@@ -158,6 +158,8 @@ package actor RegionLink {
             }
         }
         let found = try JSONDecoder().decode(RegionAnswer.self, from: answer.body)
+        // What the peer no longer offers may be a former primary, from which no new secondary must be created.
+        sources = sources.filter { $0.value.region != peer.region }
         for (global, var source) in found.sources {
             source.volume = RemoteVolume(
                 url: peer.endpoint + RegionMessage.volumePath, authorization: peer.volumeAuthorization(for: global))
