@@ -218,6 +218,32 @@ import Testing
         try await fixture.reconcile(plane) { $0.instances.isEmpty }
     }
 
+    @Test(
+        .mustEnd,
+        arguments: [
+            ("DeleteDBInstance", ["DBInstanceIdentifier": "j"] as AWSValue),
+            ("RebootDBInstance", ["DBInstanceIdentifier": "j"]),
+            ("ModifyDBInstance", ["DBInstanceIdentifier": "k", "PromotionTier": 0]),
+        ])
+    func `a failover heeds the call just before it`(operation: String, input: AWSValue) async throws {
+        try await make("c", ["i", "j", "k"])
+        try await settle("c")
+        _ = try await fixture.perform(operation, input)
+        _ = try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"])
+        while await plane.failoverTargets.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
+        #expect(await plane.failoverTargets.first == "k")
+    }
+
+    @Test(.mustEnd) func `an endpoint that is created just before a stop becomes available`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        _ = try await fixture.perform(
+            "CreateDBClusterEndpoint",
+            ["DBClusterIdentifier": "c", "DBClusterEndpointIdentifier": "e", "EndpointType": "ANY"])
+        _ = try await fixture.perform("StopDBCluster", ["DBClusterIdentifier": "c"])
+        try await fixture.reconcile(plane) { $0.endpoints["e"]?.status == .available }
+    }
+
     @Test(.mustEnd) func `a failover that does not start fails after a minute`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")

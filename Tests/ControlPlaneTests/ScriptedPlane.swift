@@ -37,6 +37,8 @@ actor ScriptedPlane: DataPlane {
     private(set) var origins: [String: ClusterOrigin] = [:]
     private(set) var apiNames: [String: String] = [:]
     private(set) var instanceAPINames: [String: String] = [:]
+    /// The target of each request for a failover.
+    private(set) var failoverTargets: [String?] = []
     private(set) var backupDays: [String: Int] = [:]
     /// The allowed clients of each restricted cluster, and the number of updates since creation.
     private(set) var allowed: [String: [AddressRange]] = [:]
@@ -182,7 +184,8 @@ actor ScriptedPlane: DataPlane {
             found.hasFormerData = !found.isFilled && volumes[cluster.id] != nil
             found.isLocked = isLocked
             found.endpoints = endpoints.values.filter { $0.cluster == cluster.id }.map {
-                ObservedCluster.Endpoint(role: .custom($0.id), host: "127.0.0.2", isListening: true)
+                ObservedCluster.Endpoint(
+                    role: .custom($0.id), host: "127.0.0.2", isListening: members.contains(where: \.isRunning))
             }
             return found
         }
@@ -327,6 +330,7 @@ actor ScriptedPlane: DataPlane {
     func quorumObstacle() async -> String? { isQuorumLost ? "there is no write quorum" : nil }
 
     func failover(cluster: String, to target: String?, reason: String) async throws {
+        failoverTargets.append(target)
         guard refusesFailovers else { return }
         refusals += 1
         throw Refusal()

@@ -122,4 +122,13 @@ import Testing
         #expect(instance?.parameterGroup == "default.aurora-postgresql17")
         #expect(fixture.keeper.state.globalClusters.values.map(\.engineVersion) == ["17.6"])
     }
+
+    @Test func `an instance's parameter group cannot change during an upgrade`() async throws {
+        _ = try await fixture.perform("CreateDBParameterGroup", ServiceFixture.parameterGroup("DBParameterGroup", "g"))
+        try await modify(Self.to17)
+        let error = await #expect(throws: AWSError.self) {
+            try await fixture.perform("ModifyDBInstance", ["DBInstanceIdentifier": "i", "DBParameterGroupName": "g"])
+        }
+        #expect(error?.code == "InvalidDBClusterStateFault")
+    }
 }

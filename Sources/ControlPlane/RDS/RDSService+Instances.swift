@@ -276,6 +276,12 @@ extension RDSService {
                 throw invalidInstance(
                     "Database instance is not in available state: \(record.id) is \(record.status.rawValue).")
             }
+            // The upgrade has already chosen the group that it will give the instance.
+            if cluster.upgrade != nil, let group = input.string("DBParameterGroupName"),
+                group.lowercased() != record.parameterGroup
+            {
+                throw invalidCluster("The parameter group cannot be changed while \(cluster.id) is being upgraded.")
+            }
             try change(&record, cluster, input, in: state)
             let newClass = try input.string("DBInstanceClass").map { try checkedClass($0, of: cluster) }
             // `ApplyImmediately` also applies a pending class change. Requesting the current class cancels it.

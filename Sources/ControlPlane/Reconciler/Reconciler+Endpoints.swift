@@ -17,8 +17,8 @@ extension Reconciler {
             let host = try await plane.ensureEndpoint(spec)
             crash.pass("endpoint-known")
             let found = observed.first { $0.id == cluster.planeID }?.endpoint(.custom(endpoint.resourceID))
-            // The endpoint does not listen while the cluster has no instances.
-            let isIdle = keeper.state.members(of: cluster.id).isEmpty
+            // The endpoint does not listen while the cluster has no running instances.
+            let isIdle = keeper.state.members(of: cluster.id).allSatisfy { $0.status == .stopped }
             guard found?.isListening == true || endpoint.status == .modifying || isIdle else { return }
             // A listed instance may have been created or deleted in the meantime.
             guard planeIDs(endpoint.members + endpoint.excluded) == (spec.members ?? []) + spec.excluded else { return }

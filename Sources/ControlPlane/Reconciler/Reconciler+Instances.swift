@@ -160,7 +160,11 @@ extension Reconciler {
         if let name = cluster.databaseName, !cluster.isDatabaseMade, running.role == .writer {
             try await Blocking.run { try session.ensureDatabase(name) }
             crash.pass("database-made")
-            try await keeper.update { $0.clusters[cluster.id]?.isDatabaseMade = true }
+            try await keeper.update { state in
+                // The cluster may have been renamed meanwhile, and another may have taken its name.
+                let current = state.clusters.values.first { $0.resourceID == cluster.resourceID }
+                if let current { state.clusters[current.id]?.isDatabaseMade = true }
+            }
         }
         // Whoever waits for the instance goes on to connect to its cluster, or to copy or upgrade it.
         guard let found, found.isFilled, found.endpoint(.writer)?.isPending != true else { return }
