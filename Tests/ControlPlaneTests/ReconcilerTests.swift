@@ -218,13 +218,13 @@ import Testing
         try await fixture.reconcile(plane) { $0.instances.isEmpty }
     }
 
-    @Test(
-        .mustEnd,
-        arguments: [
-            ("DeleteDBInstance", ["DBInstanceIdentifier": "j"] as AWSValue),
-            ("RebootDBInstance", ["DBInstanceIdentifier": "j"]),
-            ("ModifyDBInstance", ["DBInstanceIdentifier": "k", "PromotionTier": 0]),
-        ])
+    private static let callsThatFavourK: [(String, AWSValue)] = [
+        ("DeleteDBInstance", ["DBInstanceIdentifier": "j"]),
+        ("RebootDBInstance", ["DBInstanceIdentifier": "j"]),
+        ("ModifyDBInstance", ["DBInstanceIdentifier": "k", "PromotionTier": 0]),
+    ]
+
+    @Test(.mustEnd, arguments: callsThatFavourK)
     func `a failover heeds the call just before it`(operation: String, input: AWSValue) async throws {
         try await make("c", ["i", "j", "k"])
         try await settle("c")
