@@ -92,6 +92,7 @@ import Testing
 
     @Test(.mustEnd) func `token logins that an older copy of the state does not know are withdrawn`() async throws {
         try await make("c", ["i"])
+        try await settle("c")
         let older = fixture.keeper.state.clusters["c"]
         _ = try await fixture.perform(
             "ModifyDBCluster", ["DBClusterIdentifier": "c", "EnableIAMDatabaseAuthentication": true])

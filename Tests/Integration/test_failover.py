@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import itertools
 import signal
 import threading
 import time
@@ -269,8 +270,9 @@ def test_slow_commits_do_not_trigger_a_failover(region):
         for zone in "abc":
             region.fault("slow-disk", zone, "--ms", 2500)
         # Together they exceed the timeouts that detect a frozen writer and a stuck one.
-        for number in range(-24, 0):
-            connection.execute("INSERT INTO heard (n) VALUES (%s)", (number,))
+        end, numbers = time.monotonic() + 75, itertools.count(-1, -1)
+        while time.monotonic() < end:
+            connection.execute("INSERT INTO heard (n) VALUES (%s)", (next(numbers),))
         for zone in "abc":
             region.fault("slow-disk", zone, "--ms", 0)
         connection.execute("DELETE FROM heard WHERE n < 0")

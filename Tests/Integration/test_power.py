@@ -163,7 +163,7 @@ def test_a_snapshot_succeeds_although_every_flush_is_slow(make_region, library, 
     region.down()
     region.up(environment={
         "LD_PRELOAD": str(library), "POWER_DIRECTORY": str(region.directory / "storage"),
-        "POWER_LOG": str(tmp_path / "log"), "POWER_DELAY": "600000"})
+        "POWER_LOG": str(tmp_path / "log"), "POWER_DELAY": "1000000"})
     with region.connect() as connection, concurrent.futures.ThreadPoolExecutor() as pool:
         snapshot = pool.submit(region.command, "backup", "create", "slow")
         while not snapshot.done():

@@ -65,11 +65,13 @@ def test_a_creation_that_failed_before_its_first_file_starts_over(make_region):
         if program.name != "initdb":
             (programs / program.name).symlink_to(program)
     (programs / "initdb").write_text(
-        f'#!/bin/sh\n[ -e {flag} ] && mkdir -p "$2/pg_wal" && sync "$2" && exit 1\nexec {PG_BIN}/initdb "$@"\n')
+        f'#!/bin/sh\n[ -e {flag} ] && mkdir -p "$2/pg_wal" && sync "$2" && echo gave up && exit 1\n'
+        f'exec {PG_BIN}/initdb "$@"\n')
     (programs / "initdb").chmod(0o755)
     flag.touch()
     region.up("--pg-bin", programs, "--timeout", 0, check=False)
-    until("initdb has failed", lambda: region.has_logged("with status 1"), context=region.describe)
+    log = region.directory / "instances/demo-1/engine/initdb.log"
+    until("initdb has failed", lambda: log.exists() and "gave up" in log.read_text(), context=region.describe)
     flag.unlink()
     region.wait_available()
 

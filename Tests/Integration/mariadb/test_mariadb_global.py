@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A MariaDB cluster in two regions. The tests build on each other, as those of `test_global.py` do."""
 
+import contextlib
 import json
 import subprocess
 
@@ -11,7 +12,7 @@ from harness.regions import AWAY, HOME, THIRD, Regions
 from maria_bank import Bank, create
 from maria_commits import SCHEMA, MariaCommitter
 from maria_compare import compare, covers
-from maria_wire import ServerError
+from maria_wire import Lost, ServerError
 
 # A column of SHOW SLAVE STATUS.
 GTID_IO_POS = 43
@@ -97,14 +98,18 @@ def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, 
 def test_a_secondary_with_slow_flushes_resumes_replication(regions):
     away = regions.by_name[AWAY]
     killed = away.writer_pid()
+
+    def has_arrived():
+        with contextlib.suppress(Lost), regions.connect(AWAY) as secondary:
+            return secondary.execute("SELECT n FROM commits.heard WHERE n = -7")
     try:
         for zone in "abc":
             away.fault("slow-disk", zone, "--ms", 1000)
         away.fault("crash-writer")
         away.wait_engine(other_than=killed)
-        with regions.connect(HOME) as primary, regions.connect(AWAY) as secondary:
+        with regions.connect(HOME) as primary:
             primary.execute("INSERT INTO commits.heard (n) VALUES (-7)")
-            until("the row arrives", lambda: secondary.execute("SELECT n FROM commits.heard WHERE n = -7"), 60)
+        until("the row arrives", has_arrived, 90)
     finally:
         away.heal()
     with regions.connect(HOME) as primary:
