@@ -398,6 +398,24 @@ def test_commands_do_not_wait_for_a_zone_that_is_known_to_be_frozen(make_region)
 
 
 @pytest.mark.long
+def test_a_frozen_reader_is_not_promoted_after_a_stall_of_the_supervisor(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up("--readers", 1)
+    wait_all(region, 2)
+    reader = region.process("instance-demo-2")
+    kill(reader, signal.SIGSTOP)
+    try:
+        time.sleep(7)  # the freeze, which exceeds the limit of 5 s
+        supervisor = region.supervisor()
+        kill(supervisor, signal.SIGSTOP)
+        time.sleep(1.5)  # the stall
+        kill(supervisor, signal.SIGCONT)
+        assert "has no available reader" in region.command("failover", "--timeout", 0, check=False).stderr
+    finally:
+        kill(reader, signal.SIGCONT)
+
+
+@pytest.mark.long
 def test_an_order_that_a_hung_zone_has_delayed_does_not_undo_a_failover(make_region):
     region = make_region(layout="zones", arguments=["--no-api"])
     region.up("--readers", 1)

@@ -103,8 +103,8 @@ extension Supervisor {
 
     /// Whether a process runs but has stopped reporting, or never began to.
     func isFrozen(_ keeper: any RoleKeeper) -> Bool {
-        let since = memory.withLock { $0.heard[keeper.role]?.at ?? $0.asked[keeper.role] }
-        return keeper.pid != nil && since.map(stalls.silence) ?? .zero > Self.frozenAfter
+        let since = memory.withLock { $0.heard[keeper.role]?.awakeAt ?? $0.asked[keeper.role] }
+        return keeper.pid != nil && since.map { awake.now - $0 } ?? .zero > Self.frozenAfter
     }
 
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }

@@ -13,6 +13,8 @@ internal import Threads
 extension Supervisor {
     struct Heard {
         var at: ContinuousClock.Instant
+        /// The same moment by the `AwakeClock`.
+        var awakeAt: Duration
         var instances: [InstanceStatus]
         /// A role's name can be used again while the stream from its frozen predecessor is still open.
         var keeper: ObjectIdentifier
@@ -22,8 +24,8 @@ extension Supervisor {
     struct Memory {
         /// By process.
         var heard: [String: Heard] = [:]
-        /// By process: when it was last asked to report.
-        var asked: [String: ContinuousClock.Instant] = [:]
+        /// By process: when it was last asked to report, by the `AwakeClock`.
+        var asked: [String: Duration] = [:]
         /// When the first report arrived after all processes had been silent.
         var woke: ContinuousClock.Instant?
         /// By instance: since when no process has reported it, and whether it had accepted clients.
@@ -67,7 +69,7 @@ extension Supervisor {
         startThread("watch") { [self] in
             while !isEnding, isKept(keeper) {
                 defer { usleep(10_000) }
-                memory.withLock { $0.asked[keeper.role] = .now }
+                memory.withLock { $0.asked[keeper.role] = awake.now }
                 guard keeper.pid != nil else { continue }
                 _ = try? keeper.client.send(AdminRequest(.watch), timeoutSeconds: 3600) { [self] reply in
                     if let process = reply.process, isKept(keeper) { hear(process.instances, from: keeper) }
@@ -96,7 +98,8 @@ extension Supervisor {
             if let last = memory.heard.values.lazy.map(\.at).max(), last.duration(to: .now) > Self.commonSilence {
                 memory.woke = .now
             }
-            memory.heard[keeper.role] = Heard(at: .now, instances: instances, keeper: ObjectIdentifier(keeper))
+            memory.heard[keeper.role] = Heard(
+                at: .now, awakeAt: awake.now, instances: instances, keeper: ObjectIdentifier(keeper))
             for instance in instances {
                 memory.goneSince[instance.id] = nil
                 if instance.phase == .available { memory.wasAvailable.insert(instance.id) }
@@ -110,7 +113,7 @@ extension Supervisor {
         memory.withLock { memory in
             for heard in memory.heard.values {
                 if let status = heard.instances.first(where: { $0.id == id }) {
-                    return (status, stalls.silence(since: heard.at))
+                    return (status, awake.now - heard.awakeAt)
                 }
             }
             return nil
@@ -201,9 +204,9 @@ extension Supervisor {
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
         let members = records.map(member)
         // Read after `members`: one of them may have been the first to wake.
-        let awake = memory.withLock { $0.woke }.map { Int($0.duration(to: .now) / .milliseconds(1)) }
+        let sinceWaking = memory.withLock { $0.woke }.map { Int($0.duration(to: .now) / .milliseconds(1)) }
         let policy = FailoverPolicy(
-            members: members, writer: writer, givenUp: Set(givenUp.keys), awakeMilliseconds: awake ?? .max)
+            members: members, writer: writer, givenUp: Set(givenUp.keys), awakeMilliseconds: sinceWaking ?? .max)
         if let reason = policy.loss, let target = policy.candidate {
             if policy.isFailing { memory.withLock { $0.givenUp[writer] = .now } }
             return try failOver(cluster, to: target.id, reason: reason, isPlanned: false)

@@ -41,7 +41,7 @@ package final class Supervisor: Sendable {
     /// Serialises failovers.
     let failoverLock = Mutex<Void>(())
     let memory = Mutex(Memory())
-    let stalls = StallWatch()
+    let awake = AwakeClock()
     /// Signalled when an instance's status may have changed.
     let clusterNews = EventCount()
     /// Instances that a fault keeps frozen.
