@@ -72,8 +72,8 @@ package final class ParcelReceiver: Sendable {
         let parent = (path as NSString).deletingLastPathComponent
         try directory.make(parent, mode: 0o700)
         if path == directory.keyring { try saveKeys(lackingIn: content) }
-        // An earlier attempt may have failed after its rename. Otherwise skip the sync, or on a slow disk every retry of
-        // a request would expire as the first did.
+        // An earlier attempt may have failed after its rename. Otherwise skip the sync, or on a slow disk every retry
+        // of a request would expire as the first did.
         if try !ConfigurationFile.write(content, to: path), !wasDurable { try Directory.sync(parent) }
     }
 
