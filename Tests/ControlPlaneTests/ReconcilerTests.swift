@@ -219,20 +219,23 @@ import Testing
         try await fixture.reconcile(plane) { $0.instances.isEmpty }
     }
 
-    private static let callsThatFavourK: [(String, AWSValue)] = [
-        ("DeleteDBInstance", ["DBInstanceIdentifier": "j"]),
-        ("RebootDBInstance", ["DBInstanceIdentifier": "j"]),
-        ("ModifyDBInstance", ["DBInstanceIdentifier": "k", "PromotionTier": 0]),
+    private static let callsThatFavourK: [(String, AWSValue, [String: Int])] = [
+        ("DeleteDBInstance", ["DBInstanceIdentifier": "j"], ["i": 1, "k": 1]),
+        ("RebootDBInstance", ["DBInstanceIdentifier": "j"], ["i": 1, "k": 1]),
+        ("ModifyDBInstance", ["DBInstanceIdentifier": "k", "PromotionTier": 0], ["i": 1, "j": 1, "k": 0]),
     ]
 
     @Test(.mustEnd, arguments: callsThatFavourK)
-    func `a failover heeds the call just before it`(operation: String, input: AWSValue) async throws {
+    func `a failover heeds the call just before it`(operation: String, input: AWSValue, tiers: [String: Int])
+        async throws
+    {
         try await make("c", ["i", "j", "k"])
         try await settle("c")
         _ = try await fixture.perform(operation, input)
         _ = try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"])
         while await plane.failoverTargets.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
-        #expect(await plane.failoverTargets.first == "k")
+        #expect(await plane.failoverTargets.first == .some(nil))
+        #expect(await plane.eligibleTiers.first == tiers)
     }
 
     @Test(.mustEnd) func `an endpoint that is created just before a stop becomes available`() async throws {

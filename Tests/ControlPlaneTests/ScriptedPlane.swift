@@ -39,6 +39,8 @@ actor ScriptedPlane: DataPlane {
     private(set) var instanceAPINames: [String: String] = [:]
     /// The target of each request for a failover.
     private(set) var failoverTargets: [String?] = []
+    /// At each failover: the promotion tiers of the instances that were not to be avoided.
+    private(set) var eligibleTiers: [[String: Int]] = []
     private(set) var backupDays: [String: Int] = [:]
     /// The allowed clients of each restricted cluster, and the number of updates since creation.
     private(set) var allowed: [String: [AddressRange]] = [:]
@@ -329,8 +331,10 @@ actor ScriptedPlane: DataPlane {
     func setQuorum(isLost: Bool) { isQuorumLost = isLost }
     func quorumObstacle() async -> String? { isQuorumLost ? "there is no write quorum" : nil }
 
-    func failover(cluster: String, to target: String?, reason: String) async throws {
+    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>, reason: String) async throws {
         failoverTargets.append(target)
+        eligibleTiers.append(
+            instances.filter { !avoided.contains($0.id) }.reduce(into: [:]) { $0[$1.id] = $1.promotionTier })
         guard refusesFailovers else { return }
         refusals += 1
         throw Refusal()

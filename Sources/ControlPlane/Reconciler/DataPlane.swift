@@ -95,11 +95,11 @@ package protocol DataPlane: KeyPlane {
     func setPromotionTier(_ tier: Int, of instance: String) async throws
     /// Records a master password that is already set in the engine.
     func setPassword(_ password: String, of cluster: String) async throws
-    /// Promotes `target` or, if nil, the reader that an unplanned failover would choose. Does nothing if `target` is
-    /// already the writer. Throws, with the reason, if no reader can be promoted.
+    /// Promotes `target` or, if nil, the reader outside `avoided` that an unplanned failover would choose. Does nothing
+    /// if `target` is already the writer. Throws, with the reason, if no reader can be promoted.
     ///
     /// The data plane fails over automatically when the writer is lost, even if the control plane is down.
-    func failover(cluster: String, to target: String?, reason: String) async throws
+    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>, reason: String) async throws
     /// Why a new writer could not attach its volume, if the storage nodes are known to lack a write quorum.
     func quorumObstacle() async -> String?
     /// Creates or updates a custom endpoint and returns its address.

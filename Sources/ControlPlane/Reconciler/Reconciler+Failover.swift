@@ -16,25 +16,22 @@ extension Reconciler {
         // Once the new failover number is observed, `follow` does the rest.
         guard (found.failover?.number ?? 0) <= request.after else { return }
         do {
-            let target = request.target ?? ownChoice(in: cluster, found)?.planeID
-            try await plane.failover(cluster: cluster.planeID, to: target, reason: "requested")
+            // The data plane knows the readers' health, but may not have heard of a deletion, reboot or new tier yet.
+            let members = keeper.state.members(of: cluster.id)
+            for member in members where member.status == .available {
+                guard let told = found.instance(member.planeID), told.promotionTier != member.promotionTier else {
+                    continue
+                }
+                try await plane.setPromotionTier(member.promotionTier, of: member.planeID)
+            }
+            let avoided = Set(members.filter { $0.status != .available }.map(\.planeID))
+            try await plane.failover(
+                cluster: cluster.planeID, to: request.target, avoiding: avoided, reason: "requested")
             crash.pass("failover-asked")
         } catch {
             guard Timestamp.now.seconds - request.asked.seconds > Self.beginSecondsMax else { throw error }
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         }
-    }
-
-    /// The reader to promote, or nil to let the data plane choose. That knows the readers' health better, but not that
-    /// one is about to be deleted or restarted, or has a new tier.
-    private func ownChoice(in cluster: ClusterRecord, _ found: ObservedCluster) -> InstanceRecord? {
-        let readers = keeper.state.members(of: cluster.id).filter { !isWriter($0, cluster) }
-        let isInformed = readers.allSatisfy {
-            $0.status == .available && found.instance($0.planeID)?.promotionTier == $0.promotionTier
-        }
-        guard !isInformed else { return nil }
-        return readers.filter { $0.status == .available && found.serves($0.planeID) }
-            .min { $0.isPromoted(before: $1, in: cluster) }
     }
 }
 

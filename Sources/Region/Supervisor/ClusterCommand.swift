@@ -54,7 +54,7 @@ package struct ClusterCommand: Codable, Sendable {
         case retireInstance
         /// `instance`, `settings`, `replaced`, `tier`: for the running engine and its next start. Resumes no cluster.
         case configureInstance
-        /// `instance` (nil: the best reader), `reason`: makes a reader the writer; answered with the new writer.
+        /// `instance` (nil: the best that is not `avoided`), `reason`: promotes a reader; answered with the new writer.
         case failover
         /// `endpoint`; answered with its host.
         case ensureEndpoint
@@ -125,6 +125,8 @@ package struct ClusterCommand: Codable, Sendable {
     /// The instance class's memory, which breaks promotion ties. If nil, it is unchanged, or 0 at creation.
     package var memoryBytes: Int?
     package var instanceClass: String?
+    /// Readers that a failover must not choose.
+    package var avoided: Set<String>?
     /// A human-readable reason, for the log and the status.
     package var reason: String?
     package var endpoint: EndpointCommand?

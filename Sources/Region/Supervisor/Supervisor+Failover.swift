@@ -45,11 +45,9 @@ extension Supervisor {
                 )
             }
         }
+        let eligible: Set = command.instance.map { [$0] } ?? Set(records.map(\.id)).subtracting(command.avoided ?? [])
         let policy = FailoverPolicy(
-            members: records.map(member).filter {
-                $0.id == writer || command.instance == nil || $0.id == command.instance
-            },
-            writer: writer)
+            members: records.map(member).filter { $0.id == writer || eligible.contains($0.id) }, writer: writer)
         // A requested failover does not wait until a reader is known to reach the storage nodes.
         guard let target = policy.candidate ?? policy.ranked.first else {
             try checkHasWriter(cluster)

@@ -413,8 +413,9 @@ struct LocalDataPlane: DataPlane {
         try await perform(command)
     }
 
-    func failover(cluster: String, to target: String?, reason: String) async throws {
+    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>, reason: String) async throws {
         var command = ClusterCommand(.failover, cluster: cluster, instance: target)
+        command.avoided = avoided
         command.reason = reason
         try await perform(command)
     }
