@@ -58,13 +58,41 @@ import Testing
         #expect(lost == 0)
     }
 
+    /// Lets a client in, and answers its first statement only when the second arrives.
+    private static func serveLate(_ listener: Listener) {
+        let client = accept(listener.descriptor, nil, nil)
+        defer { close(client) }
+        var request = [UInt8](repeating: 0, count: 256)
+        let welcome: [UInt8] = [7, 0, 0, 2, 0, 0, 0, 2, 0, 0, 0]
+        for reply in [greeting, welcome, [], [7, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0]] {
+            send(client, reply, reply.count, Int32(MSG_NOSIGNAL))
+            guard recv(client, &request, request.count, 0) > 0 else { return }
+        }
+    }
+
+    @Test func `a late response is not taken for that of the next statement`() throws {
+        // On a busy machine, the login may time out too.
+        var found: MariaSession?
+        for _ in 0..<50 where found == nil {
+            let listener = try Listener()
+            Thread.detachNewThread { Self.serveLate(listener) }
+            found = try? MariaSession(
+                .remote("127.0.0.1", port: listener.port, authority: nil), user: "u", password: "p",
+                timeoutMilliseconds: 200)
+        }
+        let session = try #require(found)
+        #expect(throws: EngineSilence.self) { try session.run("DO 1") }
+        #expect(throws: EngineSilence.self) { try session.run("DO 2") }
+    }
+
+    private static let greeting = [46, 0, 0, 0, 10, 0] + [UInt8](repeating: 7, count: 44)
+
     private final class Heard: Sendable { let login = Mutex("") }
 
     /// Greets a client as MariaDB does, and lets it in once it has logged in over TLS.
     private static func serve(_ listener: Listener, _ identity: LocalAuthority.Identity, _ heard: Heard) {
         let client = accept(listener.descriptor, nil, nil)
         defer { close(client) }
-        let greeting = [46, 0, 0, 0, 10, 0] + [UInt8](repeating: 7, count: 44)
         var request = [UInt8](repeating: 0, count: 36)
         guard send(client, greeting, greeting.count, 0) == greeting.count,
             recv(client, &request, request.count, Int32(MSG_WAITALL)) == request.count

@@ -27,7 +27,7 @@ struct MariaHold {
     func run<R>(_ body: () throws -> R) throws -> (found: R, obstacle: String?) {
         let session = try open()
         defer { session.leave() }
-        let obstacle = stop(session)
+        let obstacle = try stop(session)
         try session.runSyncing("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
         let found = try body()
         if obstacle == nil { try session.run("BACKUP STAGE END") }
@@ -55,15 +55,15 @@ struct MariaHold {
         }
     }
 
-    /// Holds the writer. Returns the reason on failure, nil on success.
-    private func stop(_ session: MariaSession) -> String? {
+    /// Holds the writer. Returns the reason if it refuses, nil on success.
+    private func stop(_ session: MariaSession) throws -> String? {
         do {
             try session.run(
                 "SET SESSION lock_wait_timeout = \(Self.restSeconds), wait_timeout = \(Self.holdSecondsMax)")
             try session.run("BACKUP STAGE START")
-            try session.run("BACKUP STAGE BLOCK_COMMIT")
+            try session.runSyncing("BACKUP STAGE BLOCK_COMMIT")
             return nil
-        } catch {
+        } catch let error as EngineError {
             _ = try? session.run("BACKUP STAGE END")
             return "\(error)"
         }

@@ -18,7 +18,7 @@ package final class MariaSession {
     }
 
     /// A row's values by column name. NULL is an empty string.
-    typealias Row = [String: String]
+    package typealias Row = [String: String]
 
     private static let columnsMax = 1024
     /// The most memory that the rows of one result may take, and what each value takes besides its text, in bytes.
@@ -28,6 +28,8 @@ package final class MariaSession {
     private let connection: MariaConnection
     private let title: String
     private let timeoutMilliseconds: Int
+    /// A response has timed out. If it arrived late, it would be taken for that of the next statement.
+    private var hasTimedOut = false
 
     /// Logs in. The timeout applies to each call on the connection, including this one.
     package init(_ address: Address, user: String, password: String, timeoutMilliseconds: Int) throws {
@@ -63,10 +65,10 @@ package final class MariaSession {
         guard verdict.readableBytesView.first == 0 else { throw refusal(verdict, of: "the login of \(user)") }
     }
 
-    /// Returns the statement's rows; empty if it has no result set.
+    /// Returns the statement's rows; empty if it has no result set. After a timeout, every statement fails.
     @discardableResult
-    func run(_ statement: String) throws -> [Row] {
-        guard connection.send(.query, statement) else { throw lost }
+    package func run(_ statement: String) throws -> [Row] {
+        guard !hasTimedOut, connection.send(.query, statement) else { throw lost }
         var head = try receive()
         // The statement itself may hold a password, so only its first words are reported.
         guard let count = head.readLengthEncoded(), count <= Self.columnsMax else {
@@ -104,8 +106,9 @@ package final class MariaSession {
     func leave() { connection.leave() }
 
     private func receive() throws -> ByteBuffer {
-        guard let packet = connection.receive() else { throw lost }
-        return packet
+        if let packet = connection.receive() { return packet }
+        hasTimedOut = true
+        throw lost
     }
 
     /// Reads the packet's next value. NULL, 0xfb, is an empty string.
