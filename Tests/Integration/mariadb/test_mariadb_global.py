@@ -77,6 +77,29 @@ def test_unauthorized_clients_cannot_fetch_the_files(regions):
         assert subprocess.run(line, capture_output=True, text=True, timeout=60).stdout == "403"
 
 
+@pytest.mark.long
+def test_a_secondary_with_slow_flushes_resumes_replication(regions):
+    away = regions.by_name[AWAY]
+    killed = away.writer_pid()
+
+    def has_arrived():
+        with contextlib.suppress(Lost), regions.connect(AWAY) as secondary:
+            return secondary.execute("SELECT n FROM commits.heard WHERE n = -7")
+    try:
+        for zone in "abc":
+            away.fault("slow-disk", zone, "--ms", 1000)
+        away.fault("crash-writer")
+        away.wait_engine(other_than=killed)
+        with regions.connect(HOME) as primary:
+            primary.execute("INSERT INTO commits.heard (n) VALUES (-7)")
+        until("the row arrives", has_arrived)
+    finally:
+        away.heal()
+    with regions.connect(HOME) as primary:
+        primary.execute("DELETE FROM commits.heard WHERE n = -7")
+    agree(regions, HOME, AWAY)
+
+
 def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, committer):
     away, before = regions.by_name[AWAY], volumes(regions)
     with regions.connect(AWAY) as connection:
@@ -95,29 +118,6 @@ def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, 
 
 
 @pytest.mark.long
-def test_a_secondary_with_slow_flushes_resumes_replication(regions):
-    away = regions.by_name[AWAY]
-    killed = away.writer_pid()
-
-    def has_arrived():
-        with contextlib.suppress(Lost), regions.connect(AWAY) as secondary:
-            return secondary.execute("SELECT n FROM commits.heard WHERE n = -7")
-    try:
-        for zone in "abc":
-            away.fault("slow-disk", zone, "--ms", 1000)
-        away.fault("crash-writer")
-        away.wait_engine(other_than=killed)
-        with regions.connect(HOME) as primary:
-            primary.execute("INSERT INTO commits.heard (n) VALUES (-7)")
-        until("the row arrives", has_arrived, 90)
-    finally:
-        away.heal()
-    with regions.connect(HOME) as primary:
-        primary.execute("DELETE FROM commits.heard WHERE n = -7")
-    agree(regions, HOME, AWAY)
-
-
-@pytest.mark.long
 def test_an_idle_transaction_does_not_stop_a_secondary_for_good(regions):
     with regions.connect(AWAY) as idle, regions.connect(HOME) as connection:
         idle.execute("BEGIN")
@@ -125,7 +125,8 @@ def test_an_idle_transaction_does_not_stop_a_secondary_for_good(regions):
         connection.execute("ALTER TABLE commits.exact ADD COLUMN later INT")
 
         def has_column():
-            with regions.connect(AWAY) as other:
+            # This session may be ended along with the idle one.
+            with contextlib.suppress(Lost), regions.connect(AWAY) as other:
                 return other.execute("SELECT 1 FROM information_schema.columns WHERE column_name = 'later'")
         until("the secondary has replayed it", has_column, 120, 1, context=regions.context)
     regions.wait_primary(HOME)
