@@ -231,7 +231,9 @@ package struct MariaConfiguration: Sendable {
         Setting(
             name: "log_bin_trust_function_creators", value: "1",
             reason: "creating a trigger would require SUPER, which no user has; rows are logged, not statements"),
-        Setting(name: "binlog_expire_logs_seconds", value: "86400", reason: "readers follow within seconds"),
+        Setting(
+            name: "binlog_expire_logs_seconds", value: "\(BinlogExpiry.secondsDefault)",
+            reason: "readers follow within seconds"),
         Setting(
             name: "max_binlog_size", value: "\(128 << 20)",
             reason: "crash recovery fetches the whole last file, which would have up to 1 GiB"),

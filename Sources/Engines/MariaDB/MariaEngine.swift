@@ -177,8 +177,10 @@ package struct MariaEngine: EngineAdapter {
         let data = "\(mount.root)/\(dataDirectory)"
         let found = server
         // The volume's files can only be read through the shim, so a script checks that they match the server.
+        let script = BinlogExpiry.script(overrides: settings.overrides) + Self.guardScript
         var arguments = [
-            "-c", Self.guardScript, data, found?.server.flavour.title ?? "MariaDB", "\(found?.server.number ?? .max)",
+            "-c", script, data, found?.server.flavour.title ?? "MariaDB",
+            "\(found?.server.number ?? .max)",
             found?.path ?? "\(settings.binaries)/mariadbd",
         ]
         arguments += ["--defaults-file=\(optionFile)"] + configuration.pinnedArguments
@@ -225,7 +227,8 @@ package struct MariaEngine: EngineAdapter {
         last=${last##*/}
         flags=$(od -An -tu1 -j21 -N1 "$0/$last" 2>/dev/null)
         [ "$((${flags:-1} & 1))" = 0 ] ||
-            exec "$@" --log-bin=binlog --sync-binlog=1 --binlog-format=ROW --log-bin-trust-function-creators=1
+            exec "$@" --log-bin=binlog --sync-binlog=1 --binlog-format=ROW --log-bin-trust-function-creators=1 \\
+                --binlog-expire-logs-seconds=\(BinlogExpiry.secondsDefault) --loose-slave-connections-needed-for-purge=0
         if [ "$(wc -l <"$0/binlog.index")" -le 1 ] || sed -i '$!d' "$0/binlog.index"; then
             for file in "$0"/binlog.[0-9]*; do
                 case ${file##*/} in "$last"*) ;; *) rm -f "$file" ;; esac

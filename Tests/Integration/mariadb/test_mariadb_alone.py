@@ -7,6 +7,7 @@ Background writes are lost with the driver, because the cache is discarded.
 
 import contextlib
 import os
+import time
 
 import pytest
 
@@ -148,3 +149,20 @@ def test_a_server_whose_binlog_was_closed_by_a_statement_is_restarted(region):
     until("the engine is replaced", lambda: region.cluster()["writer"].get("pid") not in (None, pid), 60)
     with region.connect() as connection:
         assert connection.execute("SHOW MASTER STATUS")
+
+
+@pytest.mark.long
+def test_binlog_files_expire_although_the_cache_is_new(make_maria):
+    """The server goes by modification times, which the volume does not store."""
+    region = make_maria()
+    region.up("--set", "log_bin=on", "--set", "binlog_expire_logs_seconds=3600")
+    # A file's header has the time of the session that began it. Those of the second and fourth cannot be true.
+    with region.connect() as connection:
+        connection.execute("SET timestamp = UNIX_TIMESTAMP() - 3 * 3600")
+        connection.execute("RESET MASTER")
+        for hours in (-9, 2, 9, 0):
+            connection.execute(f"SET timestamp = {int(time.time()) - hours * 3600}")
+            connection.execute("FLUSH BINARY LOGS")
+    region.command("volume", "detach-cache")
+    with region.connect() as connection:
+        assert connection.execute("SHOW BINARY LOGS")[0][0] == "binlog.000003"
