@@ -105,7 +105,8 @@ package struct PostgresEngine: EngineAdapter {
     /// The server exits with 0 after an immediate shutdown too. Only `ControlFileData.state` tells them apart, which is
     /// then not `DB_SHUTDOWNED` (src/include/catalog/pg_control.h).
     package func needsRecovery(root: String, after exit: ChildProcess.Exit) -> Bool {
-        let file = EngineFile.handle(forReadingAtPath: "\(root)/\(dataDirectory)/global/pg_control")
+        let path = "\(root)/\(dataDirectory)/global/pg_control"
+        let file = settings.account.withRights { EngineFile.handle(forReadingAtPath: path) }
         guard exit == .code(0), let start = try? file?.read(upToCount: 20) else { return true }
         return !start.dropFirst(16).elementsEqual([1, 0, 0, 0])
     }
@@ -367,7 +368,7 @@ package struct PostgresEngine: EngineAdapter {
 
     /// Does not probe until postmaster.pid says `ready`: each probe would cost a process and a line in the log.
     package func readiness(root: String, timeoutMilliseconds: Int) -> EngineReadiness {
-        let file = EngineFile.text("\(root)/\(dataDirectory)/postmaster.pid")
+        let file = EngineFile.text("\(root)/\(dataDirectory)/postmaster.pid", of: settings.account)
         // The eighth line: src/include/utils/pidfile.h, LOCK_FILE_LINE_PM_STATUS.
         let lines = file.split(separator: "\n", omittingEmptySubsequences: false)
         let said = lines.count > 7 ? lines[7].trimmingCharacters(in: .whitespaces) : "starting"

@@ -22,7 +22,7 @@ enum PostgresMemory {
     static func remove(lockFile: String, account: EngineAccount?) {
         let owner = account.map { uid_t($0.uid) } ?? getuid()
         // The seventh line ends with the System V segment's id: src/include/utils/pidfile.h, LOCK_FILE_LINE_SHMEM_KEY.
-        let lines = EngineFile.text(lockFile).split(separator: "\n", omittingEmptySubsequences: false)
+        let lines = EngineFile.text(lockFile, of: account).split(separator: "\n", omittingEmptySubsequences: false)
         // Root in a container cannot access another user's segments (`CAP_IPC_OWNER`).
         let user = geteuid()
         bx_thread_acts_as(Int32(bitPattern: owner))

@@ -12,8 +12,7 @@ internal import Glibc
 package enum EngineFile {
     /// The caller closes the descriptor. A file created by `O_CREAT` is accessible only to its owner.
     package static func open(_ path: String, _ flags: Int32) throws -> Int32 {
-        // O_NONBLOCK avoids waiting for the other end of a FIFO.
-        let fd = Glibc.open(path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0o600)
+        let fd = Glibc.open(path, flags | untrustedFileFlags, 0o600)
         guard fd >= 0 else {
             throw errno == ELOOP ? refusal(path) : failure(path)
         }
@@ -31,9 +30,9 @@ package enum EngineFile {
         return FileHandle(fileDescriptor: fd, closeOnDealloc: true)
     }
 
-    /// The text of a small file; empty if there is none.
-    static func text(_ path: String) -> String {
-        let file = handle(forReadingAtPath: path)
+    /// The text of a small file; empty if there is none that the account may read.
+    static func text(_ path: String, of account: EngineAccount?) -> String {
+        let file = account.withRights { handle(forReadingAtPath: path) }
         return String(decoding: (try? file?.read(upToCount: 4096)) ?? Data(), as: UTF8.self)
     }
 

@@ -120,8 +120,7 @@ extension VolumeDriver {
 
     /// - Throws: if the path is not a regular file whose writes have all succeeded
     private func inspect(_ path: String, growingTo size: UInt64?) throws(DriverError) -> stat {
-        // The engine's account could have put a link or a FIFO in a file's place.
-        let fd = open(path, (size == nil ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+        let fd = open(path, (size == nil ? O_RDONLY : O_RDWR) | untrustedFileFlags)
         guard fd >= 0 else { throw failed("open", path) }
         defer { close(fd) }
         var info = stat()
@@ -246,7 +245,7 @@ extension VolumeDriver {
                 return
             }
             if file.links > 1 { linked[id] = path }
-            let fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0o600)
+            let fd = open(path, O_RDWR | O_CREAT | O_TRUNC | untrustedFileFlags, 0o600)
             guard fd >= 0 else { throw failed("create", path) }
             defer { close(fd) }
             // Clears any write-back error left from the inode's previous content.

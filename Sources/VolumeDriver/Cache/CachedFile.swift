@@ -74,10 +74,11 @@ extension VolumeDriver {
 
     /// Opens a cache file with the engine's permissions. Nil if the path now names a different file.
     func openCached(_ path: String, _ file: FileID, _ ring: Ring) -> (descriptor: Int32, file: Ring.File)? {
-        let fd = asOwner { open("\(root)/\(path)", O_RDWR | O_CLOEXEC | O_NOFOLLOW) }
+        let fd = asOwner { open("\(root)/\(path)", O_RDWR | untrustedFileFlags) }
         guard fd >= 0 else { return nil }
         var info = stat()
-        guard fstat(fd, &info) == 0, ring.file(inode: UInt64(info.st_ino)) == file else {
+        guard fstat(fd, &info) == 0, info.st_mode & S_IFMT == S_IFREG, ring.file(inode: UInt64(info.st_ino)) == file
+        else {
             close(fd)
             return nil
         }

@@ -133,7 +133,7 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
 
     /// Removes a ring's file unless a driver is using it.
     static func removeIfLeft(_ path: String) {
-        let fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        let fd = open(path, O_RDONLY | untrustedFileFlags)
         defer { close(fd) }
         if fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0 { unlink(path) }
     }
