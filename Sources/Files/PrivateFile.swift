@@ -37,6 +37,14 @@ package enum PrivateFile {
         guard fsync(directory) == 0 else { throw FileError("sync", path) }
     }
 
+    /// Creates an empty file if there is none, for a library that would make it readable to all. Errors are left for
+    /// that library to report.
+    package static func reserve(_ path: String) {
+        guard isAbsent(path) else { return }
+        let fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        if fd >= 0 { close(fd) }
+    }
+
     /// The file's content, or nil if it does not exist. An unreadable file throws, so that it is not overwritten as new.
     package static func read(_ path: String) throws -> Data? {
         let fd = open(path, O_RDONLY | O_CLOEXEC)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import GRDB
-internal import Glibc
 
 /// The desired state in a file on this machine.
 package final class SQLiteStateStore: StateStore {
@@ -14,8 +14,7 @@ package final class SQLiteStateStore: StateStore {
             configuration.busyMode = .timeout(5)
             // A commit removes the rollback journal, and FULL would not sync that: sqlite.org/pragma.html.
             configuration.prepareDatabase { db in try db.execute(sql: "PRAGMA synchronous = EXTRA") }
-            let fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-            if fd >= 0 { close(fd) }
+            PrivateFile.reserve(path)
             database = try DatabaseQueue(path: path, configuration: configuration)
             try Self.migrator.migrate(database)
         } catch {

@@ -8,9 +8,7 @@ internal import Logging
 /// A local database for monitoring data. A crash may lose the latest data, which is not worth a disk flush.
 enum LocalDatabase {
     static func open(_ path: String, _ migrator: DatabaseMigrator) throws -> DatabaseQueue {
-        if PrivateFile.isAbsent(path) {
-            _ = FileManager.default.createFile(atPath: path, contents: nil, attributes: [.posixPermissions: 0o600])
-        }
+        PrivateFile.reserve(path)
         var configuration = Configuration()
         configuration.busyMode = .timeout(5)
         configuration.journalMode = .wal

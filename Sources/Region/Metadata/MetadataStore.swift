@@ -2,9 +2,9 @@
 
 internal import Backup
 internal import Engines
+internal import Files
 internal import Foundation
 internal import GRDB
-internal import Glibc
 package import Keyring
 package import NetworkModel
 internal import Synchronization
@@ -44,8 +44,7 @@ package final class MetadataStore: Sendable {
             }
             // A commit removes the rollback journal, and FULL would not sync that: sqlite.org/pragma.html.
             configuration.prepareDatabase { db in try db.execute(sql: "PRAGMA synchronous = EXTRA") }
-            let fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-            if fd >= 0 { close(fd) }
+            PrivateFile.reserve(path)
             database = try DatabaseQueue(path: path, configuration: configuration)
             // Damage would otherwise show only in some later query, without a remedy.
             let finding = try database.read { try String.fetchOne($0, sql: "PRAGMA quick_check(1)") }
