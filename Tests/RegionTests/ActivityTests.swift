@@ -243,6 +243,24 @@ import Testing
         #expect(events.contains("genuine") && !events.contains("forged"))
     }
 
+    @Test func `a record that grows slowly beyond the backlog's limit is dropped`() throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let source = try source(.postgres)
+        let collector = ActivityCollector(source, of: identity, to: spool, backlogMax: 1000, logger: logger)
+        let audit = Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,")
+        #expect(FileManager.default.createFile(atPath: source.path, contents: Data((audit + "endless").utf8)))
+        let file = try #require(FileHandle(forWritingAtPath: source.path))
+        try file.seekToEnd()
+        for _ in 0..<3 {
+            try file.write(contentsOf: Data(String(repeating: "x", count: 400).utf8))
+            collector.collect()
+        }
+        try file.write(contentsOf: Data(",<none>,1\n\(audit)short,<none>,1\n".utf8))
+        collector.stop()
+        let events = try spooled()
+        #expect(events.contains(#""type":"gap""#) && events.contains("short") && !events.contains("endless"))
+    }
+
     @Test func `a record that spans many reads makes one event`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.postgres)

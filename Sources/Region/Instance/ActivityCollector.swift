@@ -49,7 +49,7 @@ package final class ActivityCollector: Sendable {
 
     /// Collects what a previous engine left behind. No engine may be running.
     ///
-    /// - Parameter backlogMax: if more bytes than this are unread, the oldest are dropped
+    /// - Parameter backlogMax: if more bytes than this are unparsed, the oldest are dropped
     package init(
         _ source: ActivitySource, of identity: ActivityIdentity, to spool: ActivitySpool, backlogMax: Int64 = 256 << 20,
         logger: Logger
@@ -192,14 +192,17 @@ package final class ActivityCollector: Sendable {
     }
 
     private func skipBacklog(of file: FileHandle, _ state: inout State) {
-        guard let size = try? Int64(file.seekToEnd()), size - state.offset > backlogMax else { return }
-        let skipped = size - state.offset - backlogMax / 2
+        // An unfinished record counts too, or one that never ends would fill the memory.
+        let start = state.offset - Int64(state.held.count)
+        guard let size = try? Int64(file.seekToEnd()), size - start > backlogMax else { return }
+        let offset = max(state.offset, size - backlogMax / 2)
+        let skipped = offset - start
         logger.warning(
             "dropped activity events: they arrive faster than they can be read", metadata: ["bytes": "\(skipped)"])
         // The new offset may be inside a client's text, which must not pass for the start of a record.
         (state.held, state.searched) = (Array("[truncated] ".utf8), 0)
         state.reader.skip()
-        state.offset += skipped
+        state.offset = offset
         state.droppedBytes += skipped
         bx_punch_hole(file.fileDescriptor, 0, state.offset)
     }
