@@ -200,6 +200,14 @@ def test_unfinished_requests_share_a_memory_limit(api):
     until("the memory is released", lambda: send(large)[0] != 503, 30)
 
 
+@pytest.mark.parametrize("start", [b"X:", b"Connection: upgrade\r\nUpgrade: x\r\n\r\n"], ids=["spaces", "upgrade"])
+def test_bytes_that_form_no_request_are_not_kept(api, start):
+    url = urllib.parse.urlsplit(api.environment["AWS_ENDPOINT_URL"])
+    with socket.create_connection((url.hostname, url.port), 30) as stranger, pytest.raises(ConnectionError):
+        stranger.sendall(b"GET / HTTP/1.1\r\nHost: x\r\n" + start + b" " * (64 << 20))
+    assert send(signed(api))[0] == 200
+
+
 def test_long_runs_of_combining_marks_are_refused(api):
     """Hashing such a string takes quadratic time, and a form is parsed even if its signature is wrong."""
     marks = "a" + "\u0301" * 1000 + "\u0316" * 1000

@@ -90,6 +90,7 @@ import Testing
         }
         #expect(await refusal("a password/with slash") == .malformed)
         #expect(await refusal(Self.plain + "&DBUser=root") == .malformed)
+        #expect(await refusal(Self.plain + "&a\(String(repeating: "\u{301}", count: 101))=1") == .malformed)
         #expect(await refusal(Self.plain.replacing("rds-db", with: "s3")) == .misdirected)
         #expect(await refusal(String(repeating: "x", count: 40_000)) == .malformed)
     }

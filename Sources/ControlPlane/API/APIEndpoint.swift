@@ -55,7 +55,8 @@ package struct APIEndpoint: Sendable {
     private func confirmSubscription(
         _ request: HTTPRequestMessage, from origin: CallOrigin
     ) async -> HTTPResponseMessage? {
-        guard request.method == "GET", origin.endpoint == nil, request.header("authorization") == nil,
+        guard request.method == "GET", request.body.isEmpty, origin.endpoint == nil,
+            request.header("authorization") == nil,
             let sns = services["sns"] as? SNSService,
             let (operation, input) = try? WireCodec.read(request, .sns), operation.name == SNSService.confirmation
         else { return nil }

@@ -94,12 +94,12 @@ struct HTTPEndpoint: Sendable {
     }
 
     private func filters() -> [any RemovableChannelHandler] {
-        guard case .vpcEndpoint(let id, let keeper) = role else { return [] }
+        guard case .vpcEndpoint(let id, let keeper) = role else { return [UnparsedLimit()] }
         let filter = ClientFilter { client in
             let state = keeper.state
             return state.vpcEndpoints[id]?.admits(client, in: state) ?? false
         }
-        return [filter]
+        return [UnparsedLimit(), filter]
     }
 
     private func respond(to request: Request, from source: String, _ budget: BodyBudget) async throws -> Response {

@@ -58,10 +58,15 @@ extension SNSService {
     /// A caller without a valid token learns nothing, not even whether the topic exists.
     func confirm(_ input: Input) async throws -> AWSValue {
         let (arn, given) = (try input.required("TopicArn"), Array(try input.required("Token").utf8))
+        let hasToken = { @Sendable (subscriber: TopicRecord.Subscriber) in
+            PasswordDigests.equal(Array(subscriber.token.utf8), given)
+        }
+        // Strangers must not queue with the callers that change the state.
+        guard keeper.state.topics[arn]?.subscribers.contains(where: hasToken) == true else { throw invalid("Token") }
         return try await keeper.update { state in
-            guard var topic = state.topics[arn],
-                let index = topic.subscribers.firstIndex(where: { PasswordDigests.equal(Array($0.token.utf8), given) })
-            else { throw invalid("Token") }
+            guard var topic = state.topics[arn], let index = topic.subscribers.firstIndex(where: hasToken) else {
+                throw invalid("Token")
+            }
             topic.subscribers[index].isConfirmed = true
             state.topics[arn] = topic
             return ["SubscriptionArn": .string(topic.subscribers[index].arn)]

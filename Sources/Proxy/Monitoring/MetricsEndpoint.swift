@@ -27,7 +27,9 @@ final class MetricsEndpoint: ChannelInboundHandler {
         var limits = NIOHTTPDecoderLimitConfiguration()
         limits.maxHeaderListSize = Self.longestHead
         try pipeline.addHandler(HTTPResponseEncoder())
-        try pipeline.addHandler(ByteToMessageHandler(HTTPRequestDecoder(limitConfiguration: limits)))
+        // Those limits do not count spaces.
+        let decoder = HTTPRequestDecoder(limitConfiguration: limits)
+        try pipeline.addHandler(ByteToMessageHandler(decoder, maximumBufferSize: 2 * Self.longestHead))
         try pipeline.addHandler(self)
     }
 

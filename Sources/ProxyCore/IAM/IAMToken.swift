@@ -49,7 +49,7 @@ public struct IAMToken: Sendable {
 
     /// Reads a token; its signature is not checked yet.
     public init(parsing text: String) throws(Refusal) {
-        guard text.utf8.count <= IAMToken.lengthLimit, let slash = text.firstIndex(of: "/"),
+        guard text.utf8.count <= IAMToken.lengthLimit, !text.hasExcessiveMarks, let slash = text.firstIndex(of: "/"),
             text[slash...].hasPrefix("/?")
         else { throw .malformed }
         host = String(text[..<slash])
@@ -137,7 +137,7 @@ public struct IAMToken: Sendable {
             else { return nil }
             bytes.append(UInt8(high << 4 | low))
         }
-        return String(validating: bytes, as: UTF8.self)
+        return String(validating: bytes, as: UTF8.self).flatMap { $0.hasExcessiveMarks ? nil : $0 }
     }
 
     /// Converts a timestamp such as `20260102T030405Z` to seconds since 1970.

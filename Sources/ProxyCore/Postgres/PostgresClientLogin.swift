@@ -79,6 +79,9 @@ public struct PostgresClientLogin {
     private var tls = false
     private var refused = false
     private var user = ""
+    private var openings = 0
+    /// A request for GSSAPI encryption, one for TLS, and the startup packet. More would let buffers grow without limit.
+    private static let openingsMax = 3
     /// Largest message accepted before authentication.
     private static let largestPassword = 65_536
 
@@ -105,6 +108,8 @@ public struct PostgresClientLogin {
 
     private mutating func opening(_ buffer: inout ByteBuffer) throws(PostgresWireError) -> Action {
         guard let packet = try StartupPacket.read(from: &buffer) else { return .more }
+        openings += 1
+        guard openings <= Self.openingsMax else { return failed(.fatal("08P01", "too many encryption requests")) }
         switch packet {
         case .sslRequest:
             guard policy.offersTLS, !tls else { return .reply(ByteBuffer(bytes: [UInt8(ascii: "N")])) }
