@@ -3,8 +3,8 @@
 internal import Foundation
 internal import Synchronization
 
-/// The time by which backups, logs and other history expire. A wall clock that is wrong for a minute must not delete
-/// them for good, so a leap forward is believed only after a day.
+/// The time by which backups, logs and other history expire, and keys and passwords rotate. A wall clock that is wrong
+/// for a minute must do no lasting harm, so a leap forward is believed only after a day.
 package struct ExpiryClock: Sendable {
     private static let shared = Mutex(ExpiryClock())
     private static let probation = Duration.seconds(86400)

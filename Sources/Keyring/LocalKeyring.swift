@@ -136,13 +136,15 @@ package final class LocalKeyring: KeyProvider {
     /// Rotates the customer keys that are due and returns their ids.
     /// - Parameter check: given the ids if there are any; throws to put the rotation off
     package func rotateDue(after check: ([String]) throws -> Void) throws -> [String] {
+        // A rotation during a leap of the clock would put the next one far into the future.
+        let now = Date(timeIntervalSince1970: TimeInterval(ExpiryClock.now / 1_000_000))
         let due = keys.withLock { keys in
             var next = keys
-            return next.rotateDue(now: Self.now)
+            return next.rotateDue(now: now)
         }
         guard !due.isEmpty else { return [] }
         try check(due)
-        return try change { $0.rotateDue(now: Self.now) }
+        return try change { $0.rotateDue(now: now) }
     }
 
     /// The keys whose waiting period for deletion is over. They remain until `remove` is called.

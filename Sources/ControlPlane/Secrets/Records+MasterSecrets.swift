@@ -55,7 +55,7 @@ extension DesiredState {
     /// Whether the master password is due for rotation and an engine is available to apply it.
     func isRotationDue(of cluster: ClusterRecord) -> Bool {
         guard cluster.status == .available, cluster.isLocked != true, cluster.password == nil,
-            let next = cluster.masterSecret.flatMap({ secrets[$0]?.nextRotation }), next <= .now
+            let next = cluster.masterSecret.flatMap({ secrets[$0]?.nextRotation }), next <= .now.forExpiry
         else { return false }
         return !members(of: cluster.id).isEmpty && globalCluster(of: cluster)?.isHandingOver != true
     }

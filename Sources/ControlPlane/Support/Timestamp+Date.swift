@@ -12,7 +12,7 @@ extension Timestamp {
         self.init(milliseconds: Int64(min(max(0, date.timeIntervalSince1970), 253_402_300_799) * 1000))
     }
 
-    /// This reading of the wall clock, less any leap forward that `ExpiryClock` does not believe yet. For deletions.
+    /// This reading of the wall clock, less any leap forward that `ExpiryClock` does not believe yet.
     var forExpiry: Timestamp {
         Timestamp(milliseconds: milliseconds - max(0, Self.now.milliseconds - Int64(ExpiryClock.now / 1000)))
     }
