@@ -39,7 +39,7 @@ package struct BackupCatalog: Sendable {
         func damaged(_ what: String) -> ObjectStoreError {
             ObjectStoreError(
                 "\(store.address)/\(name) is damaged: \(what)",
-                remedy: "put back a good copy; removing it gives up the backups that it describes")
+                remedy: "put back a good copy; removing it gives up the backups that it describes", isDamage: true)
         }
         let members = data.drop { $0 != UInt8(ascii: ",") }.dropFirst()
         guard !data.starts(with: Self.checksumKey) || data == Self.checksummed(members: members) else {
@@ -58,9 +58,17 @@ package struct BackupCatalog: Sendable {
 
     package static func name(snapshot: String) -> String { "snapshots/\(snapshot).json" }
 
-    package func snapshots() throws -> [Snapshot] {
+    /// - Parameter onDamage: gets the name of each snapshot whose document is damaged
+    package func snapshots(
+        onDamage: (String, ObjectStoreError) throws -> Void = { throw $1 }
+    ) throws -> [Snapshot] {
         // Some S3 clients leave an empty object to mark a folder.
-        try store.list("snapshots/").filter { $0.hasSuffix(".json") }.compactMap { try read($0) }
+        try store.list("snapshots/").filter { $0.hasSuffix(".json") }.compactMap { object -> Snapshot? in
+            do { return try read(object) } catch let error as ObjectStoreError where error.isDamage {
+                try onDamage(String(object.dropFirst("snapshots/".count).dropLast(".json".count)), error)
+                return nil
+            }
+        }
     }
 
     package func snapshot(_ name: String) throws -> Snapshot? { try read(Self.name(snapshot: name)) }

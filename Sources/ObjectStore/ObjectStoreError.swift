@@ -7,10 +7,13 @@ internal import Glibc
 package struct ObjectStoreError: Error, CustomStringConvertible {
     package var problem: String
     package var remedy: String
+    /// Whether the store works, but returned an object that makes no sense.
+    package var isDamage: Bool
 
-    package init(_ problem: String, remedy: String) {
+    package init(_ problem: String, remedy: String, isDamage: Bool = false) {
         self.problem = problem
         self.remedy = remedy
+        self.isDamage = isDamage
     }
 
     package var description: String { "\(problem) (\(remedy))" }

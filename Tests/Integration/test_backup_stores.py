@@ -264,3 +264,24 @@ def test_a_region_cannot_delete_an_unrelated_regions_snapshot(make_region, tmp_p
     assert "another region may have created it" in second.command("backup", "delete", "nightly", check=False).stderr
     assert (tmp_path / "shared/snapshots/nightly.json").exists()
     first.command("backup", "delete", "nightly")
+
+
+@pytest.mark.long
+def test_damaged_documents_do_not_block_other_backups(make_region, tmp_path):
+    store = tmp_path / "store"
+    region = make_region(arguments=["--no-api"])
+    region.up("--backups", store)
+    region.command("backup", "create", "hurt")
+    region.down()
+    stranger = store / "clusters/vol-0123456789abcdef.json"
+    for path in store / "snapshots/hurt.json", stranger:
+        path.write_text("{")
+    region.up()
+    region.command("backup", "create", "whole")
+    assert "is damaged" in region.command("backup", "create", "hurt", check=False).stderr
+    report = json.loads(region.command("backup", "list", "--json").stdout)
+    assert [damage.get("snapshot") for damage in report["damage"]] == ["hurt", None]
+    assert "--cluster vol-" in region.command("backup", "restore", "copy", "--cluster", "gone", check=False).stderr
+    region.command("backup", "restore", "copy", "--cluster", report["clusters"][0]["volume"])
+    region.command("backup", "delete", "hurt")
+    assert not (store / "snapshots/hurt.json").exists()

@@ -63,6 +63,8 @@ package struct ObservedBackups: Sendable {
     /// The windows of existing clusters that have a backup, by cluster name.
     package var windows: [String: RestoreWindow]
     package var snapshots: [Snapshot]
+    /// The names of further snapshots, which cannot be read until somebody repairs them.
+    package var damagedSnapshots: Set<String> = []
     /// The earliest backtrack times, where known, by cluster name.
     package var backtrackFrom: [String: Date] = [:]
 

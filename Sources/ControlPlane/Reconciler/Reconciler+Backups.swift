@@ -23,6 +23,10 @@ extension Reconciler {
         let offers = offers
         try await keeper.update { $0.compare(with: found, offers, account) }
         for snapshot in keeper.state.snapshots.values.sorted(by: { $0.id < $1.id }) {
+            if snapshot.status == .creating, found.damagedSnapshots.contains(snapshot.planeID) {
+                try await keeper.update { $0.snapshots[snapshot.id]?.takeAnotherName() }
+                continue
+            }
             let made = found.snapshots.first { $0.name == snapshot.planeID }
             await attempt("snapshot", snapshot.id) { try await self.step(snapshot, made) }
         }
@@ -100,7 +104,7 @@ extension DesiredState {
             guard let offer = offers.offer(snapshot.engine, snapshot.majorVersion) else { continue }
             snapshots[snapshot.name] = record(of: snapshot, offer)
         }
-        let names = Set(found.snapshots.map(\.name))
+        let names = found.damagedSnapshots.union(found.snapshots.map(\.name))
         for snapshot in snapshots.values where snapshot.status == .available && !names.contains(snapshot.planeID) {
             snapshots[snapshot.id] = nil
         }

@@ -47,8 +47,19 @@ package struct BackupReport: Codable, Sendable {
         package var isForeign: Bool?
     }
 
+    /// A document that cannot be read. What it describes is missing from the report.
+    package struct Damage: Codable, Sendable {
+        /// The snapshot's name, if it is a snapshot's document.
+        package var snapshot: String?
+        package var problem: String
+    }
+
     /// The object store's address.
     package var store: String
     package var clusters: [Cluster]
     package var snapshots: [Snapshot]
+    /// Omitted if there is none.
+    package var damage: [Damage]?
+
+    package var damagedSnapshots: Set<String> { Set(damage?.compactMap(\.snapshot) ?? []) }
 }

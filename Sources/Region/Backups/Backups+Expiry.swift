@@ -143,6 +143,7 @@ extension Backups {
             return try state.withLock { state in
                 // A snapshot is listed here before its pin is released.
                 guard let snapshots = state.snapshots?.values else { throw unread }
+                try state.checkSnapshotsAreIntact()
                 let saved = snapshots.filter { $0.volume == "\(volume)" }.map(\.lsn)
                 let named = origins.map(\.point) + saved
                 var known = state.volumes[volume] ?? Volume()

@@ -4,6 +4,7 @@ internal import Backup
 internal import Engines
 internal import Foundation
 internal import Keyring
+internal import ObjectStore
 internal import Synchronization
 internal import VolumeModel
 
@@ -14,11 +15,21 @@ extension Backups {
     func report(isFresh: Bool) throws -> BackupReport {
         // Read pending snapshots first, so that one that completes now appears in both lists rather than neither.
         let requests = state.withLock { $0.requests }
-        let snapshots = try isFresh ? readSnapshots() : knownSnapshots()
+        if isFresh { try readSnapshots(skippingDamaged: true) }
+        let (listed, damaged) = state.withLock { ($0.snapshots, $0.damagedSnapshots) }
+        guard let snapshots = listed else { throw unread }
+        var damage = damaged.sorted { $0.key < $1.key }.map { BackupReport.Damage(snapshot: $0, problem: "\($1)") }
+        // One volume's damaged document must not hide the others.
+        func unlessDamaged<Value>(_ read: () throws -> Value?) throws -> Value? {
+            do { return try read() } catch let error as ObjectStoreError where error.isDamage {
+                damage.append(BackupReport.Damage(snapshot: nil, problem: "\(error)"))
+                return nil
+            }
+        }
         var clusters = try setup.metadata.clusters().map { record in
             let cluster = try setup.metadata.onLastWrittenVolume(record)
             let known = state.withLock { $0.volumes[cluster.volume] } ?? Volume()
-            let points = try isFresh ? points(of: cluster.volume) : known.points
+            let points = try isFresh ? unlessDamaged { try self.points(of: cluster.volume) } ?? [] : known.points
             var report = BackupReport.Cluster(
                 cluster: cluster.id, volume: "\(cluster.volume)", engine: cluster.engine.rawValue, isLive: true, points,
                 days: cluster.backupDays,
@@ -28,12 +39,17 @@ extension Backups {
             report.backtrackFrom = try earliestBacktrack(of: record).map { Double($0) / 1_000_000 }
             return report
         }
-        if isFresh { clusters += try others(than: Set(clusters.map(\.volume))) }
+        if isFresh {
+            let (live, former) = (Set(clusters.map(\.volume)), try setup.metadata.formerVolumes())
+            clusters += try catalog.volumes().filter { !live.contains("\($0)") }
+                .compactMap { volume in try unlessDamaged { try report(ofOther: volume, former) } }
+        }
         let foreignNames = try foreign(among: Array(snapshots.values))
         let made = snapshots.values.map { BackupReport.Snapshot($0, isForeign: foreignNames.contains($0.name)) }
         return BackupReport(
             store: store.address, clusters: clusters,
-            snapshots: made + requests.filter { snapshots[$0.key] == nil }.map { BackupReport.Snapshot($0, $1) })
+            snapshots: made + requests.filter { snapshots[$0.key] == nil }.map { BackupReport.Snapshot($0, $1) },
+            damage: damage.isEmpty ? nil : damage)
     }
 
     /// The start of a cluster's backtrack window, in microseconds since 1970; nil if unknown. The window excludes
@@ -47,18 +63,15 @@ extension Backups {
         return try setup.metadata.earliestKept(of: cluster) ?? cluster.since
     }
 
-    /// Volumes that have backups in the object store but no cluster in this region.
-    private func others(than live: Set<String>) throws -> [BackupReport.Cluster] {
-        let former = try setup.metadata.formerVolumes().filter { $0.keptUntil > Self.now }
-        return try catalog.volumes().filter { !live.contains("\($0)") }.compactMap { volume -> BackupReport.Cluster? in
-            let points = try points(of: volume)
-            guard let note = try catalog.note(of: volume), !points.isEmpty else { return nil }
-            var report = BackupReport.Cluster(
-                cluster: note.cluster, volume: "\(volume)", engine: note.engine, isLive: false, points,
-                days: former.first { $0.id == volume }?.backupDays ?? 0, reason: nil)
-            report.apiName = note.apiName
-            return report
-        }
+    /// The backups of a volume that has no cluster in this region; nil if there are none.
+    private func report(ofOther volume: VolumeID, _ former: [FormerVolume]) throws -> BackupReport.Cluster? {
+        let points = try points(of: volume)
+        guard let note = try catalog.note(of: volume), !points.isEmpty else { return nil }
+        var report = BackupReport.Cluster(
+            cluster: note.cluster, volume: "\(volume)", engine: note.engine, isLive: false, points,
+            days: former.first { $0.id == volume && $0.keptUntil > Self.now }?.backupDays ?? 0, reason: nil)
+        report.apiName = note.apiName
+        return report
     }
 }
 

@@ -3,6 +3,7 @@
 internal import Backup
 internal import Foundation
 internal import Keyring
+internal import ObjectStore
 internal import VolumeDriver
 internal import VolumeModel
 
@@ -110,14 +111,23 @@ extension Backups {
         return Origin(source: source, note: note)
     }
 
+    /// A damaged note is not skipped, because it may have the name that is looked for.
+    private func noteForLookup(of volume: VolumeID) throws -> ClusterNote? {
+        do { return try catalog.note(of: volume) } catch let error as ObjectStoreError where error.isDamage {
+            throw RegionError(error.problem, remedy: Self.chooseVolume)
+        }
+    }
+
+    private static let chooseVolume = "choose a volume from `borealis backup list`, and use --cluster vol-…"
+
     /// Throws if there are backups of another cluster that had this name in the API.
     private func checkIsNoAPIName(_ source: String) throws {
         guard VolumeID(text: source) == nil else { return }
         for volume in try catalog.volumes() {
-            guard let note = try catalog.note(of: volume), note.apiName == source else { continue }
+            guard let note = try noteForLookup(of: volume), note.apiName == source else { continue }
             throw RegionError(
                 "\(source) may mean \(note.cluster), which had that name in the API",
-                remedy: "choose a volume from `borealis backup list`, and use --cluster vol-…")
+                remedy: Self.chooseVolume)
         }
     }
 
@@ -127,7 +137,7 @@ extension Backups {
         if let volume = VolumeID(text: source) { return volume }
         func isNamed(_ volume: VolumeID) throws -> Bool {
             // A name in the API alone selects nothing: several clusters may have had it.
-            guard let note = try catalog.note(of: volume), source != note.apiName else { return false }
+            guard let note = try noteForLookup(of: volume), source != note.apiName else { return false }
             return ClusterChoice.isName(source, of: note.cluster, apiName: note.apiName)
         }
         let named = try catalog.volumes().filter(isNamed)

@@ -3,6 +3,7 @@
 internal import Backup
 internal import Foundation
 internal import Keyring
+internal import ObjectStore
 internal import Synchronization
 internal import Threads
 internal import VolumeModel
@@ -20,18 +21,22 @@ extension Backups {
 
     /// Reloads the snapshots from the object store.
     @discardableResult
-    func readSnapshots() throws -> [String: Snapshot] {
+    func readSnapshots(skippingDamaged: Bool = false) throws -> [String: Snapshot] {
         try listing.withLock { _ in
             try recogniseStore()
-            return try listSnapshots()
+            let found = try listSnapshots()
+            if !skippingDamaged { try state.withLock { try $0.checkSnapshotsAreIntact() } }
+            return found
         }
     }
 
     /// Like `readSnapshots`, for a caller that holds `listing` and has verified the store's identity.
     @discardableResult
     func listSnapshots() throws -> [String: Snapshot] {
-        let found = Dictionary(try catalog.snapshots().map { ($0.name, $0) }, uniquingKeysWith: { $1 })
-        state.withLock { $0.snapshots = found }
+        var damaged: [String: ObjectStoreError] = [:]
+        let intact = try catalog.snapshots { damaged[$0] = $1 }
+        let found = Dictionary(intact.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
+        state.withLock { ($0.snapshots, $0.damagedSnapshots) = (found, damaged) }
         return found
     }
 
@@ -56,6 +61,7 @@ extension Backups {
         }
         try cluster.checkIsFilled()
         guard try knownSnapshots()[name] == nil else { return }
+        if let damage = state.withLock({ $0.damagedSnapshots[name] }) { throw damage }
         let new: SnapshotRequest? = state.withLock { state in
             let known = state.requests[name]
             // A failed snapshot is retried when it is requested again.
@@ -147,6 +153,7 @@ extension Backups {
             if try own == nil || catalog.snapshot(name)?.volume == own { try catalog.removeSnapshot(name) }
             state.withLock { state in
                 state.snapshots?[name] = nil
+                state.damagedSnapshots[name] = nil
                 state.requests[name] = nil
             }
         }

@@ -88,10 +88,17 @@ final class Backups: Sendable {
         var volumes: [VolumeID: Volume] = [:]
         /// Nil until they have been read.
         var snapshots: [String: Snapshot]?
+        /// The snapshots that are missing from those because their documents are damaged.
+        var damagedSnapshots: [String: ObjectStoreError] = [:]
         /// Snapshots that are in progress or have failed.
         var requests: [String: SnapshotRequest] = [:]
         /// Why the last `tidy` failed.
         var untidiness: String?
+
+        /// For deciding what is no longer needed: a damaged snapshot may need any restore point and any key.
+        func checkSnapshotsAreIntact() throws {
+            if let first = damagedSnapshots.min(by: { $0.key < $1.key }) { throw first.value }
+        }
     }
 
     let setup: RegionSetup
@@ -225,7 +232,7 @@ final class Backups: Sendable {
             if try setup.metadata.setting(unusedSetting)?.isEmpty == false {
                 try setup.metadata.set(unusedSetting, to: "")
             }
-            // A damaged snapshot must not stop new backups. `tidy` reports it.
+            // An unreadable snapshot must not stop new backups. `tidy` reports it.
             if state.withLock({ $0.snapshots == nil }) { _ = try? listSnapshots() }
         }
         let note = try note(of: cluster)
@@ -280,7 +287,7 @@ final class Backups: Sendable {
         if let known, found == known { return }
         // Anything cached came from a different store.
         state.withLock { state in
-            state.snapshots = nil
+            (state.snapshots, state.damagedSnapshots) = (nil, [:])
             for id in state.volumes.keys { state.volumes[id]?.points = [] }
         }
         // A store within the data directory is exempt: the user may have deleted all its backups.

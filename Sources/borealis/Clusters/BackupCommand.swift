@@ -39,7 +39,10 @@ struct BackupCommand: ParsableCommand {
             let report = try BackupCommand.report(region, isFresh: true)
             if json { return try report.printJSON() }
             print("backups are in \(report.store)")
-            if report.clusters.isEmpty, report.snapshots.isEmpty { return print("there are no backups yet") }
+            for damage in report.damage ?? [] { print(damage.problem) }
+            if report.clusters.isEmpty, report.snapshots.isEmpty, report.damage == nil {
+                return print("there are no backups yet")
+            }
             print()
             Terminal.table(
                 ["CLUSTER", "EARLIEST", "LATEST", "SIZE", "VOLUME", ""],
@@ -134,7 +137,8 @@ struct BackupCommand: ParsableCommand {
         @Flag(help: "Print JSON.") var json = false
 
         func run() throws {
-            guard try BackupCommand.report(region, isFresh: true).snapshots.contains(where: { $0.name == name }) else {
+            let report = try BackupCommand.report(region, isFresh: true)
+            guard report.snapshots.contains(where: { $0.name == name }) || report.damagedSnapshots.contains(name) else {
                 throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
             }
             var command = ClusterCommand(.removeSnapshot)

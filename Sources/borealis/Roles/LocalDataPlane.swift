@@ -274,6 +274,7 @@ struct LocalDataPlane: DataPlane {
             }
         }
         var observed = ObservedBackups(windows: windows, snapshots: snapshots)
+        observed.damagedSnapshots = report.damagedSnapshots
         for cluster in report.clusters where cluster.isLive {
             observed.backtrackFrom[cluster.cluster] = cluster.backtrackFrom.map(Date.init(timeIntervalSince1970:))
         }
