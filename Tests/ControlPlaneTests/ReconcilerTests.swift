@@ -238,6 +238,27 @@ import Testing
         #expect(await plane.eligibleTiers.first == tiers)
     }
 
+    @Test(.mustEnd) func `a deleted writer is succeeded by a reader that stays`() async throws {
+        try await make("c", ["i", "j", "k"])
+        try await settle("c")
+        for id in ["i", "j"] {
+            _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": .string(id)])
+        }
+        while await plane.failoverTargets.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
+        #expect(await plane.eligibleTiers.first == ["k": 1])
+    }
+
+    @Test(.mustEnd) func `a deleted writer stops failing over when its reader is deleted too`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        await plane.refuseFailovers()
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .failingOver }
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "j"])
+        try await fixture.reconcile(plane) { $0.instances.isEmpty && $0.clusters["c"]?.status == .available }
+        #expect(events("0069").isEmpty)
+    }
+
     @Test(.mustEnd) func `an endpoint that is created just before a stop becomes available`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -201,15 +201,6 @@ package struct InstanceRecord: StateRecord {
 extension InstanceRecord {
     func isOlder(than other: InstanceRecord) -> Bool { (created, id) < (other.created, other.id) }
 
-    /// The order of promotion: by tier, then the larger class, then the lower name.
-    func isPromoted(before other: InstanceRecord, in cluster: ClusterRecord) -> Bool {
-        let (own, others) = (InstanceClass.of(self, in: cluster), InstanceClass.of(other, in: cluster))
-        return (promotionTier, -(own?.memoryBytes ?? 0), id)
-            < (other.promotionTier, -(others?.memoryBytes ?? 0), other.id)
-    }
-}
-
-extension InstanceRecord {
     /// Whether the instance is believed to have a process that can be queried.
     var mayRun: Bool { isPaused != true && ![.creating, .stopped, .deleting].contains(status) }
 }

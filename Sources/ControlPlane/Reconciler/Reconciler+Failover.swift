@@ -15,14 +15,15 @@ extension Reconciler {
         guard let request = cluster.failoverWish, let found else { return }
         // Once the new failover number is observed, `follow` does the rest.
         guard (found.failover?.number ?? 0) <= request.after else { return }
+        let members = keeper.state.members(of: cluster.id)
+        // The last instances need no successor.
+        if members.allSatisfy({ $0.status == .deleting }) {
+            return try await settle(cluster, .available, nil) { $0.failoverWish = nil }
+        }
         do {
             // The data plane knows the readers' health, but may not have heard of a deletion, reboot or new tier yet.
-            let members = keeper.state.members(of: cluster.id)
             for member in members where member.status == .available {
-                guard let told = found.instance(member.planeID), told.promotionTier != member.promotionTier else {
-                    continue
-                }
-                try await plane.setPromotionTier(member.promotionTier, of: member.planeID)
+                if let running = found.instance(member.planeID) { try await passOnTier(of: member, to: running) }
             }
             let avoided = Set(members.filter { $0.status != .available }.map(\.planeID))
             try await plane.failover(
@@ -32,6 +33,11 @@ extension Reconciler {
             guard Timestamp.now.seconds - request.asked.seconds > Self.beginSecondsMax else { throw error }
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         }
+    }
+
+    func passOnTier(of instance: InstanceRecord, to running: ObservedCluster.Instance) async throws {
+        guard running.promotionTier != instance.promotionTier else { return }
+        try await plane.setPromotionTier(instance.promotionTier, of: instance.planeID)
     }
 }
 

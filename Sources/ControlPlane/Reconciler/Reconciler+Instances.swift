@@ -127,13 +127,11 @@ extension Reconciler {
         _ cluster: ClusterRecord, to heirs: [InstanceRecord], _ found: ObservedCluster?
     ) async throws {
         guard cluster.status == .available, cluster.failoverWish == nil, let found,
-            let heir = heirs.filter({ found.serves($0.planeID) })
-                .min(by: { $0.isPromoted(before: $1, in: cluster) })
+            heirs.contains(where: { $0.status == .available && found.serves($0.planeID) })
         else { return }
         // The data plane would refuse, and hold up the pass each time while it waits for the nodes.
         guard await plane.quorumObstacle() == nil else { return }
-        let request = ClusterRecord.FailoverRequest(
-            target: heir.planeID, after: found.failover?.number ?? 0, asked: .now)
+        let request = ClusterRecord.FailoverRequest(target: nil, after: found.failover?.number ?? 0, asked: .now)
         try await settle(cluster, .failingOver, nil) { $0.failoverWish = request }
     }
 
@@ -235,9 +233,7 @@ extension Reconciler {
         } else if !running.isPaused {
             return
         }
-        if running.promotionTier != instance.promotionTier {
-            try await plane.setPromotionTier(instance.promotionTier, of: instance.planeID)
-        }
+        try await passOnTier(of: instance, to: running)
         let settings = InstanceSettings(instance, cluster, keeper.state)
         guard !settings.changesNow.isEmpty, let applied = instance.applied else { return }
         var next = applied.settings
