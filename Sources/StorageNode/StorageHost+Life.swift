@@ -29,14 +29,16 @@ extension StorageHost {
                 for id in state.segments.keys.sorted() { noteLayers(of: id, in: &state) }
                 forgetReplayed(in: &state)
             }
-            try rotate(&device)
             return report
         }
+        // Before the new journal file: a start that keeps failing would otherwise fill the disk with them.
+        let server = try StorageServer(self)
+        self.server.withLock { $0 = server }
+        try device.withLock { device throws(StorageFailure) in try rotate(&device) }
         checkLayers(of: nodes)
         settle()
         logger.info("journal replayed", metadata: ["entries": "\(report.entries)"])
-        let server = try StorageServer(self)
-        self.server.withLock { $0 = server }
+        server.start()
         state.withLock { $0.listeningSince = bx_monotonic_ns() }
         links.start()
         startWork("lineage") { [self] in runLineage() }

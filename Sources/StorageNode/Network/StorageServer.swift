@@ -26,14 +26,16 @@ final class StorageServer: Sendable {
     private let state = Mutex(State())
     private let ended = EventCount()
 
+    /// Opens the port. Connections wait there until `start`.
     init(_ host: StorageHost) throws {
         self.host = host
         context = try TLSContext(host.configuration.security)
         let configuration = host.configuration
         listeners = try StorageAddress(host: configuration.listenHost, port: configuration.listenPort).listen()
         pools = CallPools()
-        startCounted("accept") { [self] in accept() }
     }
+
+    func start() { startCounted("accept") { [self] in accept() } }
 
     /// Returns when all connections have ended.
     func stop() {

@@ -50,6 +50,19 @@ extension StorageHostTests {
         }
     }
 
+    @Test func `a start that fails for its certificate adds no journal file`() throws {
+        try Self.withHost { host, directory in
+            host.stop(within: patience)
+            func files() throws -> Set<String> {
+                Set(try FileManager.default.contentsOfDirectory(atPath: directory + "/journal"))
+            }
+            let before = try files()
+            let security = TransportSecurity.mutual(certificateFile: "/none", keyFile: "/none", authorityFile: "/none")
+            #expect(throws: (any Error).self) { try Self.open(directory, security: security) }
+            #expect(try files() == before)
+        }
+    }
+
     /// No floor will ever pass that part.
     private static func leaveAnnulledPart(in volume: VolumeID, on host: StorageHost, _ connection: UInt64) throws {
         make(a1, of: volume, on: host)

@@ -52,12 +52,12 @@ import VolumeModel
     /// Starts a host on a directory, which an earlier host may have used.
     static func open(
         _ directory: String, collecting: Bool = true, layerBytes: Int = 16 << 20, journalFilesMax: Int = 2,
-        keys: Keys = Keys(), onLayerStep: LayerStore.StepHook? = nil
+        keys: Keys = Keys(), security: TransportSecurity = .plain, onLayerStep: LayerStore.StepHook? = nil
     ) throws -> StorageHost {
         var configuration = StorageHostConfiguration(
             directory: directory, nodes: [a1],
             peers: PeerDirectory([PeerAddress(nodes: [a1], host: "127.0.0.1", port: 1)]), listenHost: "127.0.0.1",
-            listenPort: 0, security: .plain)
+            listenPort: 0, security: security)
         configuration.journalFileBytes = 1 << 20
         configuration.journalFilesMax = journalFilesMax
         configuration.historyBytes = 0
