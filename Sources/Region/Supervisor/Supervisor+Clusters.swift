@@ -307,8 +307,11 @@ extension Supervisor {
     }
 
     /// Passes on a recorded change that an error kept from a cluster's processes. That error was already reported.
-    func retell(_ cluster: ClusterRecord) {
-        guard outdated.contains(cluster.id), !cluster.isPaused, (try? setup.writeRoles()) != nil else { return }
+    /// - Parameter retries: each attempt copies the metadata, and other work waits until those copies are complete
+    func retell(_ cluster: ClusterRecord, _ retries: inout RetrySchedule) {
+        guard outdated.contains(cluster.id), !cluster.isPaused, (try? setup.writeRoles()) != nil,
+            cluster.failover?.isComplete != false, retries.takeTurn(cluster.id)
+        else { return }
         try? commandLock.withLock { _ in
             // Pauses and failovers tell the instances in their own order.
             let cluster = try self.cluster(cluster.id)

@@ -9,11 +9,12 @@ internal import VolumeModel
 /// Following a new volume until its writer has filled it.
 extension Supervisor {
     func watchCreation() {
+        var retries = RetrySchedule()
         while !isEnding {
             var isAwaited = false
             do {
                 try eachCluster { cluster in
-                    retell(cluster)
+                    retell(cluster, &retries)
                     guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status else { return }
                     guard cluster.state != .available else {
                         if writer.phase == .available { try noteMajorVersion(of: cluster) }

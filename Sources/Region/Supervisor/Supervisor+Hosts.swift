@@ -135,6 +135,7 @@ extension Supervisor {
     /// that were stopped or removed.
     func tidy(_ host: RemoteMachine) {
         var contact: Int?
+        var retries = RetrySchedule()
         while !isEnding {
             let seen = host.news.value
             if host.contact != contact {
@@ -147,7 +148,7 @@ extension Supervisor {
                 }
             }
             if let report = host.report {
-                do { try end(report, on: host) } catch {
+                do { try end(report, on: host, &retries) } catch {
                     logger.info("cannot remove obsolete instances from a host", metadata: ["error": "\(error)"])
                 }
             }
@@ -155,7 +156,7 @@ extension Supervisor {
         }
     }
 
-    private func end(_ report: HostReport, on host: RemoteMachine) throws {
+    private func end(_ report: HostReport, on host: RemoteMachine, _ retries: inout RetrySchedule) throws {
         guard try !host.line.isAhead() else {
             // The start would have been refused. Engines could commit to a volume that their cluster has left.
             // But a confirmed host may have this run's changes, and an election would then erase either host's copy.
@@ -172,7 +173,8 @@ extension Supervisor {
         }
         let known = Set(records.filter { $0.zone == host.line.host.zone }.map(\.id))
         for id in report.instances.keys where !known.contains(id) && !isKept(RoleKind.instance.role(id)) {
-            try host.removeFiles(ofInstance: id)
+            // The reply wakes `tidy` at once, even if the files cannot be removed.
+            if retries.takeTurn(id) { try host.removeFiles(ofInstance: id) }
         }
     }
 }
