@@ -210,6 +210,24 @@ def test_nothing_is_acknowledged_in_a_directory_that_only_the_cache_has(make_reg
         assert connection.execute("SELECT i FROM kept").fetchone() == (1,)
 
 
+@pytest.mark.long
+def test_a_read_only_cache_does_not_block_changes_to_the_cluster(make_region):
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount")
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    cache = region.directory / "instances/demo-1"
+    subprocess.run(["mount", "--bind", "-o", "ro", cache, cache], check=True)
+    try:
+        region.command("instance", "add")
+        # The writer fails at the checkpoint for its new reader.
+        region.wait("the reader takes over", lambda status: region.cluster(status)["writer"]["id"] == "demo-2")
+        with region.connect() as connection:
+            connection.execute("CREATE TABLE later ()")
+    finally:
+        subprocess.run(["umount", "--lazy", cache], check=True)
+
+
 def test_a_full_cache(make_region):
     """The engine reports the error and the region stays up. Once space is freed, every acknowledged commit is present.
     """

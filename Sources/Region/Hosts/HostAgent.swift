@@ -353,7 +353,7 @@ package final class HostAgent: Sendable {
         settings.engine.former = try settings.engine.former.map(local)
         settings.engine.account = engines[kind]?.accounts.account(settings.account ?? EngineAccounts.numbers.lowerBound)
         try directory.checkSocketPaths(instance: settings.id, port: settings.engine.port)
-        try directory.make(settings.directory, mode: 0o711)
+        try directory.makeForInstance(settings.directory)
         return settings
     }
 

@@ -144,7 +144,7 @@ extension InstanceRunner {
     ///
     /// - Returns: whether the data is encrypted
     func encryptCache() throws -> Bool {
-        mkdir(role.directory, 0o711)
+        if mkdir(role.directory, 0o711) == 0 { chmod(role.directory, 0o711) }
         guard !CacheKey.isEncrypted(role.directory) else { return true }
         let dataKey = try keys.dataKey(volume: RoleConfiguration.volume(role.volume))
         guard let key = try CacheKey(dataKey: dataKey, directory: role.directory) else { return false }

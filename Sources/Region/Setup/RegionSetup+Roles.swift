@@ -142,7 +142,7 @@ extension RegionSetup {
         let volume = try metadata.volume(of: cluster)
         let path = directory.instance(record.id)
         // Looking up an instance that is being removed must not recreate its directory.
-        if record.isRunning, host(ofZone: record.zone) == nil { try directory.make(path, mode: 0o711) }
+        if record.isRunning, host(ofZone: record.zone) == nil { try directory.makeForInstance(path) }
         // If the former version is gone, the adoption fails and says why.
         engine.former = cluster.pendingUpgrade.flatMap { try? installed(cluster.engine, $0.from) }
         engine.name = record.id
