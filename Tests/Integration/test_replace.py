@@ -235,6 +235,11 @@ def test_the_new_node_is_lost_during_a_replacement(make_region, layout):
     [place] = region.directory.glob("storage/*/b2")
     lose(region, "b2")
     assert "directory of b2" in region.command("volume", "replace", "b2", "--directory", place, check=False).stderr
+    disk = region.directory / "disk"
+    disk.mkdir()
+    place.symlink_to(disk)
+    assert "same directory" in region.command("volume", "replace", "b2", "--directory", disk, check=False).stderr
+    place.unlink()
     with replacing(region, "b2", "b3"):
         until("demo has b3", lambda: all(g["sets"] == [["a1", "a2", "b1", "b3", "c1", "c2"]] for g in stat(region)["groups"]))
     assert "replace b3" in region.command("volume", "replace", "a1", check=False).stderr

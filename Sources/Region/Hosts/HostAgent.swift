@@ -381,7 +381,7 @@ package final class HostAgent: Sendable {
         case .removeInstance(let id):
             let settings = try? RoleConfiguration.load(directory.configuration(RoleKind.instance.role(id)))
             try machine.removeInstance(id, settings?.instances.first?.engine)
-        case .makeNodeDirectory(let path): try machine.makeNodeDirectory(path)
+        case .makeNodeDirectory(let path, let places): try machine.makeNodeDirectory(path, besides: places ?? [])
         case .keep: readCopy()
         case .report: break
         case .heartbeat(let heartbeat): receive(heartbeat)

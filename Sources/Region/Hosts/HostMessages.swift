@@ -17,7 +17,7 @@ package enum AgentCommand: Codable, Sendable {
     /// Removes all of an instance's files.
     case removeInstance(String)
     /// Makes an empty directory for a storage node.
-    case makeNodeDirectory(String)
+    case makeNodeDirectory(String, besides: [String]?)
     /// Stores the files of the request's parcel.
     case keep
     /// Only replies, which tells a supervisor whether it has been superseded, and the version of the host's metadata.

@@ -4,6 +4,7 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Logging
+internal import StorageNode
 internal import VolumeModel
 
 /// The machine that this process runs on, with the data directory that it has there.
@@ -60,8 +61,15 @@ struct LocalMachine: Machine {
         try? FileManager.default.removeItem(atPath: directory.configuration(RoleKind.instance.role(id)))
     }
 
-    func makeNodeDirectory(_ path: String) throws {
+    func makeNodeDirectory(_ path: String, besides places: [String]) throws {
         try DataDirectory.checkUnused(path)
         try directory.make(path, mode: 0o700)
+        let own = FileIdentity(path)
+        for other in places.map({ $0.hasPrefix("/") ? $0 : directory.storage($0) }) {
+            // The disk of the node that is being replaced may hang.
+            guard WatchedDisk(timeoutSeconds: 2, onTimeout: {}).perform({ FileIdentity(other) == own }) != true else {
+                throw RegionError("\(path) is the same directory as \(other)", remedy: "choose a subdirectory of it")
+            }
+        }
     }
 }

@@ -23,7 +23,8 @@ protocol Machine: Sendable {
     /// - Parameter engine: nil if the engine's settings are no longer known
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws
     /// Creates a user-specified directory for a new storage node.
-    func makeNodeDirectory(_ path: String) throws
+    /// - Parameter places: `NodeRecord.place` of the other nodes. No link or mount may lead from one of them to `path`
+    func makeNodeDirectory(_ path: String, besides places: [String]) throws
 }
 
 /// Keeps one process of the region running.

@@ -181,5 +181,7 @@ final class RemoteMachine: Machine {
         try perform(.removeInstance(id), timeoutSeconds: Self.diskWorkSeconds)
     }
 
-    func makeNodeDirectory(_ path: String) throws { try perform(.makeNodeDirectory(path)) }
+    func makeNodeDirectory(_ path: String, besides places: [String]) throws {
+        try perform(.makeNodeDirectory(path, besides: places), timeoutSeconds: Self.diskWorkSeconds)
+    }
 }

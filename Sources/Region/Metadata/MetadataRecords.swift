@@ -193,8 +193,11 @@ package struct NodeRecord: Sendable {
         self.directory = directory
     }
 
+    /// The node's directory: absolute, or relative to its machine's `storage`.
+    var place: String { directory ?? "\(role)/\(id)" }
+
     /// Whether the node's segments are at this path on its machine.
-    func has(_ path: String) -> Bool { directory.map { $0 == path } ?? path.hasSuffix("/\(role)/\(id)") }
+    func has(_ path: String) -> Bool { directory.map { $0 == path } ?? path.hasSuffix("/\(place)") }
 }
 
 extension [NodeRecord] {

@@ -106,11 +106,12 @@ extension Supervisor {
         }
         if let directory {
             // An empty directory may belong to a node that lost its disk. Its files are deleted when that node leaves.
-            if let owner = known.first(where: { $0.state != .retired && $0.host == old.host && $0.has(directory) }) {
+            let neighbours = known.filter { $0.state != .retired && $0.host == old.host }
+            if let owner = neighbours.first(where: { $0.has(directory) }) {
                 throw RegionError(
                     "\(directory) is the directory of \(owner.id)", remedy: "choose another one or a subdirectory")
             }
-            try machine(ofRole: old.role).makeNodeDirectory(directory)
+            try machine(ofRole: old.role).makeNodeDirectory(directory, besides: neighbours.map(\.place))
         }
         let new = NodeRecord(
             id: NodeID(zone: old.id.zone, number: number + 1), role: old.role, host: old.host, port: old.port,
@@ -235,6 +236,10 @@ extension Supervisor {
     private func advanceReplacement(_ noted: inout [VolumeID: Set<GroupMembers>]) throws -> Bool {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else { return false }
+        // A successor that did not know the new node would start its process without it.
+        if !isMetadataCopied { replacementTrouble.withLock { $0 = "the other machines lack the newest metadata" } }
+        awaitMetadataCopy()
+        guard !isEnding else { return false }
         var command = NodeCommand(node: "\(old)")
         command.by = "\(new.id)"
         command.others = nodes.replaced.filter { $0 != old }.map { "\($0)" }

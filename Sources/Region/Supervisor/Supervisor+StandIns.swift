@@ -77,9 +77,9 @@ extension Supervisor {
 
     /// The members of a volume's protection groups, according to its writer or its stand-in; empty if it has neither.
     func members(of volume: (id: VolumeID, cluster: ClusterRecord?), _ instances: [InstanceStatus]) -> [GroupMembers] {
-        // A writer that is stopping may still be on the cluster's previous volume.
+        // A writer that is stopping may still be on the cluster's previous volume, and a deposed one knows old members.
         let writer = instances.first {
-            $0.cluster == volume.cluster?.id && $0.volume == "\(volume.id)" && $0.part == .writer
+            $0.id == volume.cluster?.writer && $0.volume == "\(volume.id)" && $0.part == .writer
         }
         return (writer?.driver ?? standIns.withLock { $0.drivers[volume.id] }?.status())?.members ?? []
     }

@@ -36,6 +36,7 @@ extension StorageHost {
     /// Removes a node that has left all memberships, and its data on disk. Idempotent.
     /// - Parameter directory: the node's own, which a process that has restarted without the node does not know
     package func removeNode(_ node: NodeID, directory: String? = nil) {
+        if !nodes.contains(node) { watchDisk(of: node, at: directory) }
         let (path, disk) = (directory ?? nodeDirectory(node), disk(of: node))
         let wasHosted = creating.withLock { _ in
             state.withLock { state in

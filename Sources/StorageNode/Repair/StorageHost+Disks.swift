@@ -15,9 +15,10 @@ extension StorageHost {
     func disk(of node: NodeID) -> any Disk { state.withLock { $0.disks[node] } ?? BlockingDisk() }
 
     /// Starts watching a node's disk if that is needed, and replaces a watch that has timed out once the disk responds.
-    func watchDisk(of node: NodeID) {
+    /// - Parameter directory: of a node that this host does not know
+    func watchDisk(of node: NodeID, at directory: String? = nil) {
         if let disk = state.withLock({ $0.disks[node] }), !disk.hasRecovered { return }
-        let directory = nodeDirectory(node)
+        let directory = directory ?? nodeDirectory(node)
         let disk = WatchedDisk(timeoutSeconds: configuration.diskTimeoutSeconds) { [weak self] in
             self?.noteFailure(of: node, .timeout(in: directory))
         }
