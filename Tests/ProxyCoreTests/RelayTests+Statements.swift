@@ -413,4 +413,28 @@ extension RelayTests {
         _ = client.advance(.ready, toClient: &out)
         if !hasChanged { #expect(try run(bind(name), of: client, on: second, messages("2CZ"), harness) == "BES") }
     }
+
+    /// Each Query removes the unnamed statement from the server, and each Describe has the proxy prepare it again.
+    @Test func `a few bytes cannot make the proxy send gigabytes`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var request = prepare("", "SELECT '\(String(repeating: "x", count: 200_000))'")
+        for _ in 0..<400 {
+            request.writeImmutableBuffer(query(""))
+            request.writePostgresMessage(FrontendMessage.describe) { $0.writePostgresString("S") }
+        }
+        client.append(request)
+        _ = client.link(backend)
+        #expect(throws: PostgresWireError.self) { try harness.pump(client) }
+    }
+
+    @Test func `stray CopyDone messages are not queued forever`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var request = prepare("", "SELECT 1")
+        for _ in 0...1 << 20 { request.writePostgresEmpty(FrontendMessage.copyDone) }
+        client.append(request)
+        _ = client.link(backend)
+        #expect(throws: PostgresWireError.self) { try harness.pump(client) }
+    }
 }

@@ -31,6 +31,7 @@ final class AdminConsole {
             }
             run(text, state, &out)
         }
+        input.discardReadBytes()
         return (out.readableBytes > 0 ? out : nil, input.readableBytes > 1 << 16)
     }
 

@@ -300,6 +300,12 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         if session.terminated { close() }
     }
 
+    /// Reads also resume whenever the client takes some responses, which makes no room for its requests.
+    override func readsResumed() {
+        guard let session, let backend else { return }
+        if session.pendingBytes > ClientConnection.readAhead || !backend.isWritable { pauseReads() }
+    }
+
     private func demand(_ session: PostgresClientSession) {
         var out = RelayOutput()
         session.hasReaders = group.hasReaders

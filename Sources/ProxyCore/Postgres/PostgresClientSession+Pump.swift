@@ -10,6 +10,10 @@ public import PostgresWire
 extension PostgresClientSession {
     /// With this many responses outstanding, the proxy stops queueing its own responses to Close.
     private static let queuedResponsesMax = 1024
+    /// A message of a few bytes can make the proxy prepare a large statement again. This is twice a client's statements.
+    private static let turnBytesMax = 64 << 20
+    /// Outside a COPY the server ignores CopyDone, so no back-pressure limits how many are queued.
+    private static let copyEndsMax = 1 << 20
 
     /// State of one turn: bytes in `run ..< index` go out unchanged.
     struct Turn {
@@ -48,6 +52,7 @@ extension PostgresClientSession {
             guard let header = try input.postgresHeader(at: turn.index) else { break }
             let start = turn.index
             guard try accept(header, &turn, backend) else { break }
+            guard turn.out.count <= Self.turnBytesMax else { throw .unexpected(kind: header.kind) }
             if onStatement != nil { reportStatement(header, at: start, in: input) }
         }
         if turn.run == input.readerIndex, turn.index == turn.end, turn.out.isEmpty {
@@ -125,6 +130,7 @@ extension PostgresClientSession {
             if backend.copyIn {
                 backend.copyIn = false
             } else if !backend.queue.isEmpty {
+                guard backend.queue.count < Self.copyEndsMax else { throw .unexpected(kind: header.kind) }
                 backend.expect(Expectation(.copyEnd))
             }
             pass(limit, &turn)

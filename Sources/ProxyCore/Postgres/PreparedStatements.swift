@@ -215,7 +215,7 @@ public struct StatementTable {
         let hash = name.withUnsafeBytes { StatementTable.hash($0) }
         entries[hash] = Entry(name: name, statement: statement, next: entries[hash])
         count += 1
-        bytes += statement.length
+        bytes += name.count + statement.length
     }
 
     /// Gives an existing name another variant of its statement. What the client was told stays.
@@ -234,7 +234,7 @@ public struct StatementTable {
             entry = candidate.next
             if candidate.name == name {
                 count -= 1
-                bytes -= candidate.statement.length
+                bytes -= name.count + candidate.statement.length
             } else {
                 candidate.next = kept
                 kept = candidate

@@ -109,12 +109,13 @@ public final class SessionSettings: Sendable, Equatable {
 struct SettingChanges {
     /// All parameters went back to their starting values before `assignments`.
     private(set) var resetsAll = false
-    /// In order; nil is RESET.
+    /// The last one of each parameter, in order; nil is RESET.
     private(set) var assignments: [(name: String, assignment: SessionSettings.Assignment?)] = []
 
     var isEmpty: Bool { !resetsAll && assignments.isEmpty }
 
     mutating func assign(_ name: String, _ assignment: SessionSettings.Assignment?) {
+        assignments.removeAll { $0.name == name }
         assignments.append((name, assignment))
     }
 
@@ -126,7 +127,7 @@ struct SettingChanges {
 
     mutating func append(_ later: SettingChanges) {
         if later.resetsAll { resetAll() }
-        assignments += later.assignments
+        for (name, assignment) in later.assignments { assign(name, assignment) }
     }
 }
 

@@ -12,6 +12,8 @@ public struct RelayOutput {
     public init() {}
 
     public var isEmpty: Bool { buffer == nil }
+    /// In bytes.
+    public var count: Int { buffer?.readableBytes ?? 0 }
 
     @inline(__always)
     public mutating func append(_ slice: ByteBuffer) {
