@@ -78,7 +78,7 @@ package struct ControlService: Sendable {
                 KinesisService(keeper: keeper, account: account, store: streams, box: secrets),
                 SNSService(keeper: keeper, account: account, box: secrets, routes: topics),
                 ConfigService(keeper: keeper, plane: plane, trail: audit, account: account, routes: topics),
-                InsightsService(keeper: keeper, account: account, recorder: load),
+                InsightsService(keeper: keeper, account: account, recorder: load, keys: plane),
                 LogsService(keeper: keeper, account: account, store: logStore, keys: plane),
                 AutoScalingService(keeper: keeper, account: account),
             ], callers: callers, audit: audit, logger: logger)

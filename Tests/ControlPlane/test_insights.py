@@ -87,7 +87,7 @@ def test_a_session_that_waits_for_a_row(api, request, engine):
     refused(keys, "NotAuthorizedException", pi=pi, source=source, group="db")
 
 
-def test_load_history_is_sealed_and_outlives_the_control_plane(api, postgres):
+def test_load_history_is_sealed_and_outlives_the_control_plane(api, postgres, user):  # noqa: F811
     pi, kms = api.client("pi"), api.client("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]
     with insights(api, postgres, PerformanceInsightsKMSKeyId=key, PerformanceInsightsRetentionPeriod=62) as source:
@@ -100,6 +100,8 @@ def test_load_history_is_sealed_and_outlives_the_control_plane(api, postgres):
             until("the statement is sampled", lambda: UPDATE in statements())
         api.kill_control_plane()
         assert UPDATE in statements()
+        stranger = user(statement("Allow", "pi:*")).client("pi")
+        assert "kms:Decrypt" in refused(keys, "NotAuthorizedException", pi=stranger, source=source, group="db")["Error"]["Message"]
         kms.disable_key(KeyId=key)
         assert "KMS key" in refused(statements, "NotAuthorizedException")["Error"]["Message"]
         kms.enable_key(KeyId=key)

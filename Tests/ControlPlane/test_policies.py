@@ -257,6 +257,8 @@ def test_a_proxy_gets_the_master_user_only_from_whoever_may_modify_the_cluster(a
     api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=["demo"])
     for change in [{"Auth": wish["Auth"]}, {"DefaultAuthScheme": "IAM_AUTH"}]:
         assert "ModifyDBCluster" in one.refusal(rds.modify_db_proxy, DBProxyName=name, **change)
+    group = {"DBProxyName": name, "TargetGroupName": "default", "ConnectionPoolConfig": {"InitQuery": "SET work_mem = 64"}}
+    assert "ModifyDBCluster" in one.refusal(rds.modify_db_proxy_target_group, **group)
     api.rds.delete_db_proxy(DBProxyName=name)
 
 

@@ -35,6 +35,8 @@ struct InsightsService: HandlerService {
     }
 
     private static let metrics = ["db.load", "db.sampledload"]
+    /// The operations that decrypt samples.
+    private static let readingOperations = ["GetResourceMetrics", "DescribeDimensionKeys", "GetDimensionKeyDetails"]
     private static let periods = [1, 60, 300, 3600, 86400]
     /// The default period is the shortest one that yields at most this many points.
     private static let usualPointsMax = 350
@@ -46,6 +48,7 @@ struct InsightsService: HandlerService {
     let keeper: StateKeeper
     let account: Account
     let recorder: LoadRecorder
+    let keys: any KeyPlane
 
     static let badInput: String? = "InvalidArgumentException"
     static let handlers: [String: Handler] = [
@@ -61,10 +64,13 @@ struct InsightsService: HandlerService {
 
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let id = input.string("Identifier") ?? ""
-        let tags = keeper.state.instances.values.first { $0.resourceID == id }?.tags ?? []
-        var resource = CallResource(arn: "arn:aws:pi:\(account.region):\(account.id):metrics/rds/\(id)", tags: tags)
-        resource.fault = "NotAuthorizedException"
-        return [resource]
+        let instance = keeper.state.instances.values.first { $0.resourceID == id }
+        let arn = "arn:aws:pi:\(account.region):\(account.id):metrics/rds/\(id)"
+        let key = Self.readingOperations.contains(operation) ? instance?.monitoring?.insights?.masterKey : nil
+        var found = [CallResource(arn: arn, tags: instance?.tags ?? [])]
+        found += try await keys.resources(of: key, for: ["kms:Decrypt"], via: "rds", in: account)
+        for index in found.indices { found[index].fault = "NotAuthorizedException" }
+        return found
     }
 
     // MARK: - Load

@@ -98,6 +98,11 @@ extension RDSService {
         if isRegistration { proxy?.target = try? target(input, in: state) }
         if isRegistration || logins == nil && input.string("DefaultAuthScheme") == "IAM_AUTH" {
             logins = proxy?.allowedLogins
+        } else if let query = input.structure("ConnectionPoolConfig")?.nonEmpty("InitQuery"),
+            query != proxy?.pool.initQuery
+        {
+            // The query runs as each user. As on AWS, those with a secret need no further permission.
+            logins = proxy?.allowedLogins.filter { $0.secret?.isEmpty != false }
         }
         return (logins ?? []).compactMap { login in
             var resource: CallResource?
