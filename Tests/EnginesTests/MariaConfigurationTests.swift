@@ -16,6 +16,7 @@ import Testing
         "innodb_flush_log_at_trx=0", "data=/tmp", "skip_ssl=1",
         "tx_read_only=1", "transaction-read-only=ON", "loose_loose_innodb_force_recovery=6",
         "skip_rpl_semi_sync_slave_enabled=0", "skip_grant=1", "plugin_innodb_force_recovery=6",
+        "innodb_buffer_pool_filename=ibdata1", "aria_group_commit=soft", "basedir=/tmp",
     ])
     func `settings that durability or the instance depends on cannot be overridden`(text: String) {
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }

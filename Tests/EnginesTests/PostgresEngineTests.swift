@@ -21,7 +21,8 @@ import Testing
 
     /// The same, and whether it is a standby.
     private func start(
-        _ state: String, files: [String] = [], asked: String = "0", isGlobal: Bool = false
+        _ state: String, files: [String] = [], asked: String = "0", isGlobal: Bool = false,
+        more: [String: String] = [:]
     ) throws -> (line: String, isStandby: Bool) {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -36,7 +37,8 @@ import Testing
         }
         var settings = EngineSettings(
             engine: .postgres, binaries: path, account: nil, directory: path, host: "127.0.0.1", port: 5432,
-            superuser: "postgres", password: "secret", overrides: ["max_prepared_transactions": asked])
+            superuser: "postgres", password: "secret",
+            overrides: more.merging(["max_prepared_transactions": asked]) { $1 })
         settings.replication = ReplicationSettings(
             source: nil, account: ReplicationAccount(user: "replica", password: "secret"), hasReaders: false,
             serverNumber: 1, minimums: [:])
@@ -45,7 +47,18 @@ import Testing
         let exit = try ChildProcess.spawn(engine.launch(EngineMount(root: path, environment: [:]))).wait()
         #expect(exit == .code(0))
         let isStandby = FileManager.default.fileExists(atPath: "\(path)/pgdata/standby.signal")
-        return (try String(contentsOfFile: engine.logFile, encoding: .utf8), isStandby)
+        return (try String(contentsOfFile: engine.activity?.path ?? engine.logFile, encoding: .utf8), isStandby)
+    }
+
+    @Test(arguments: ["auto_explain,", " \"auto_explain", ",auto_explain"])
+    func `a malformed list of libraries does not turn auditing off`(list: String) throws {
+        let more = [ActivityIdentity.setting: "cluster-C/db-I", "shared_preload_libraries": list]
+        #expect(try start("shut down", more: more).line.contains("shared_preload_libraries=auto_explain,pgaudit"))
+    }
+
+    @Test(arguments: ["promote_trigger_file=base/5/16384", "recovery_target=immediate"])
+    func `no setting promotes a reader`(text: String) {
+        #expect(throws: EngineError.self) { try EngineKind.postgres.parseSetting(text) }
     }
 
     @Test func `a server that has replayed another one's log is a standby until it is promoted`() throws {

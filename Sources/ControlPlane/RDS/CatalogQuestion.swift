@@ -5,7 +5,7 @@ internal import Engines
 /// The query that lists an engine's parameters, and the interpretation of its rows.
 struct CatalogQuestion {
     /// Incremented when the interpretation of the rows changes, so that engines are queried again.
-    static let revision = 4
+    static let revision = 5
 
     let kind: EngineKind
 

@@ -270,7 +270,7 @@ package struct MariaConfiguration: Sendable {
         "innodb_flush_method": ["fsync", "o_direct", "o_dsync"],
         "innodb_log_file_buffering": ["0", "1", "on", "off"], "innodb_log_file_mmap": ["0", "off"],
         "symbolic_links": ["0", "off"], "persisted_globals_load": ["0", "off"], "mysqlx": ["0", "off"],
-        "partial_revokes": ["1", "on"],
+        "partial_revokes": ["1", "on"], "aria_group_commit": ["none"],
         "innodb_dedicated_server": ["0", "off"], "myisam_use_mmap": ["0", "off"], "bind_address": ["127.0.0.1"],
         "innodb_flush_log_at_trx_commit": ["1", "3"], "sync_binlog": ["1"],
     ]
@@ -288,7 +288,8 @@ package struct MariaConfiguration: Sendable {
         "datadir": "it must be in the volume", "innodb_data_home_dir": "it must be in the volume",
         "innodb_log_group_home_dir": "it must be in the volume", "innodb_undo_directory": "it must be in the volume",
         "aria_log_dir_path": "it must be in the volume", "log_bin_index": "it must be in the volume",
-        "log_tc": "the instance keeps it local",
+        "log_tc": "the instance keeps it local", "basedir": "use `borealis up --mariadb-bin`",
+        "innodb_buffer_pool_filename": "a shutdown would overwrite the file of that name",
         "innodb_directories": "DATA DIRECTORY would put a table outside the volume, where nothing is replicated",
         "innodb_data_file_path": "files outside the data directory would not be in the volume",
         "innodb_temp_data_file_path": "temporary files are kept local based on their names",
@@ -410,14 +411,23 @@ package struct MariaConfiguration: Sendable {
         lines += pinnedSettings.flatMap(Self.lines)
         lines += ["", "# Chosen for a log-structured volume."]
         let pinned = Set(pinnedSettings.map(\.name))
+        let overrides = overrides.filter { isSettable($0.key) }
         for setting in defaultSettings where overrides[setting.name] == nil && !pinned.contains(setting.name) {
             lines += Self.lines(setting)
         }
         lines += ["", "# Requested with --set."]
-        for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where isSettable(name) {
+        for (name, value) in overrides.sorted(by: { $0.key < $1.key }) {
             lines.append("\(Self.optionNames[name] ?? name) = \(value)")
         }
         return lines.joined(separator: "\n") + "\n"
+    }
+
+    /// For `mariadb-install-db`, which takes each word of a value for an option of its own, and runs some as SQL. What
+    /// matters to a new data directory, such as `lower_case_table_names`, is a single word.
+    package var forInstaller: MariaConfiguration {
+        var plain = self
+        plain.overrides = overrides.filter { $0.value.wholeMatch(of: /[A-Za-z0-9_.,:+-]*/) != nil }
+        return plain
     }
 
     /// The statements that change a running server's overrides from `old` to these, where possible without a restart.

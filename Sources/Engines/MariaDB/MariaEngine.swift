@@ -78,13 +78,17 @@ package struct MariaEngine: EngineAdapter {
             let statements = MariaReplication(settings: replication, needsTLS: settings.machines != nil).statements
             try writeOwn(statements, to: initFile)
         }
+        try write(configuration, to: optionFile)
+    }
+
+    private func write(_ configuration: MariaConfiguration, to path: String) throws {
         let local: [(name: String, value: String)] =
             [
                 ("port", "\(settings.port)"), ("socket", socket), ("pid_file", pidFile), ("tmpdir", temporaryDirectory),
                 ("general_log_file", generalLog), ("slow_query_log_file", slowLog), ("log_tc", coordinatorLog),
             ] + (settings.replication?.isReplica == true ? relayFiles : []) + (try authenticationPlugins())
             + (try identityFiles())
-        try writeOwn(configuration.file(local: local), to: optionFile)
+        try writeOwn(configuration.file(local: local), to: path)
     }
 
     /// Discards the relay logs of an earlier mount.
@@ -120,9 +124,11 @@ package struct MariaEngine: EngineAdapter {
         if let found, flavour == .mysql {
             return filling([found.path] + initialArguments(data: data, accounts: accounts), data: data, mount)
         }
+        let options = "\(settings.directory)/install.cnf"
+        try write(configuration.forInstaller, to: options)
         var arguments = [
             Self.program("mariadb-install-db", in: settings.binaries) ?? "mariadb-install-db",
-            "--defaults-file=\(optionFile)", "--datadir=\(data)", "--extra-file=\(accounts)", "--skip-name-resolve",
+            "--defaults-file=\(options)", "--datadir=\(data)", "--extra-file=\(accounts)", "--skip-name-resolve",
             "--skip-test-db", "--auth-root-authentication-method=socket", "--sql-safe-updates=0", "--autocommit=1",
         ]
         if let base = baseDirectory { arguments.append("--basedir=\(base)") }
@@ -158,7 +164,7 @@ package struct MariaEngine: EngineAdapter {
     private var adoptionFile: String { "\(settings.directory)/adoption.sql" }
 
     package func launch(_ mount: EngineMount) -> Launch {
-        for name in ["accounts.sql", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
+        for name in ["accounts.sql", "adoption.sql", "install.cnf"] { unlink("\(settings.directory)/\(name)") }
         unlink(copyHeaderFile)
         let audit = activity.map { MariaActivity.options(file: $0.path) } ?? []
         return launch(

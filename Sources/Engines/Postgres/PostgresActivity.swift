@@ -12,8 +12,10 @@ internal import ClientText
 struct PostgresActivity: ActivityReader {
     /// Given on the command line, which `ALTER SYSTEM` cannot override.
     static func settings(libraries: String?) -> [String: String] {
-        [
-            "shared_preload_libraries": (libraries.map { $0.isEmpty ? "" : "\($0)," } ?? "") + "pgaudit",
+        // If the list has a syntax error, such as a comma at its end, the server starts without any library.
+        let names = (libraries ?? "").split { $0 == "," || $0 == "\"" || $0.isWhitespace }
+        return [
+            "shared_preload_libraries": (names + ["pgaudit"]).joined(separator: ","),
             "pgaudit.log": "all", "pgaudit.log_level": "log", "pgaudit.log_parameter": "on", "pgaudit.log_rows": "on",
             "pgaudit.log_relation": "on", "pgaudit.log_catalog": "on", "pgaudit.log_statement": "on",
             "pgaudit.log_statement_once": "off",

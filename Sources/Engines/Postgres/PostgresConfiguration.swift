@@ -128,6 +128,8 @@ package struct PostgresConfiguration: Sendable {
         name: "wal_keep_size", value: "2GB",
         reason: "a secondary region that falls further behind must copy the whole cluster again")
 
+    private static let recoveryReason = "the region decides where replay ends, and which instance is promoted"
+
     /// Why a setting may not be changed; lower-case names.
     private static let managed: [String: String] = [
         "config_file": "the instance writes it", "hba_file": "the instance writes it",
@@ -142,6 +144,10 @@ package struct PostgresConfiguration: Sendable {
         "debug_io_direct": "direct I/O bypasses the diff against the cache",
         "primary_conninfo": "the region sets a reader's replication source",
         "primary_slot_name": "a slot could fill the volume", "hot_standby": "readers must accept queries",
+        "promote_trigger_file": recoveryReason, "recovery_target": recoveryReason,
+        "recovery_target_lsn": recoveryReason, "recovery_target_name": recoveryReason,
+        "recovery_target_time": recoveryReason, "recovery_target_xid": recoveryReason,
+        "recovery_target_timeline": recoveryReason,
         "logging_collector": "the instance manages the log", "log_destination": "the instance manages the log",
         ActivityIdentity.setting: ActivityIdentity.reason,
     ]
@@ -213,7 +219,8 @@ package struct PostgresConfiguration: Sendable {
             ]
         }
         lines += ["", "# Requested with --set."]
-        for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where name != ActivityIdentity.setting {
+        // An older version may have stored settings that are no longer allowed.
+        for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where Self.managed[name] == nil {
             lines.append("\(name) = \(Self.quoted(value))")
         }
         if EngineKind.postgres.isOn(overrides[Self.logicalReplication]) {

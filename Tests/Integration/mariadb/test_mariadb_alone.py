@@ -166,3 +166,12 @@ def test_binlog_files_expire_although_the_cache_is_new(make_maria):
     region.command("volume", "detach-cache")
     with region.connect() as connection:
         assert connection.execute("SHOW BINARY LOGS")[0][0] == "binlog.000003"
+
+
+@pytest.mark.long
+def test_the_installer_takes_no_options_from_the_value_of_a_setting(make_maria):
+    region = make_maria()
+    value = "DO 1 /* --srcdir=/nowhere */"
+    region.up("--set", f"init_connect={value}", "--set", "lower_case_table_names=1")
+    with region.connect() as connection:
+        assert connection.execute("SELECT @@init_connect, @@lower_case_table_names") == [(value, "1")]

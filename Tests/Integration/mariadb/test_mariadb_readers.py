@@ -239,6 +239,7 @@ def test_a_binlog_that_was_turned_off_after_a_crash_is_read_once_more(make_maria
         bank.pause()
         with region.connect() as connection:
             assert connection.execute("SELECT @@log_bin, @@sync_binlog") == [("1", "1")]
+            assert connection.value("SELECT @@binlog_expire_logs_seconds") == "86400"
         bank.check()
         region.down()
         region.up()
