@@ -16,6 +16,8 @@ public struct CompactionLimits: Hashable, Sendable {
     public var deltasWhileBusy = 48
     /// The most deltas that one step merges.
     public var mergeWidth = 12
+    /// No larger delta is made. A backup uploads a layer in one request, and S3 takes at most 5 GiB.
+    public var mergedBytes: UInt64 = 4 << 30
     /// A round of images is due when the deltas exceed both this many bytes and half the size of the images.
     public var roundBytes: UInt64 = 1 << 30
     /// This many bytes of namespace records trigger a snapshot; this many bytes of timestamps trigger a round.
@@ -163,6 +165,7 @@ public struct CompactionPlan: Sendable {
                 // readable. (After a restart the horizon is behind for a while.)
                 if deltas[last].points.last ?? .zero > horizon { break }
                 bytes += deltas[last].bytes
+                if bytes > limits.mergedBytes { break }
                 let straddles = deltas[first].end <= horizon && deltas[last].end > horizon
                 let fewer = Double(last - first)
                 let cost = Double(bytes) / (fewer * fewer)

@@ -61,6 +61,14 @@ import VolumeModel
         #expect(plan(layers, pins: [15]).step == .merge(Array(layers[1...5]), points: [LSN(15), LSN(1000)]))
     }
 
+    @Test func `no delta becomes too large for S3`() {
+        func layers(of bytes: UInt64) -> [LayerDescriptor] {
+            (1...9).map { delta(10 + $0, UInt64($0) * 10, bytes) } + [image(1, 0, 0...(.max), bytes: 1 << 40)]
+        }
+        #expect(plan(layers(of: 2 << 30)).step == .merge(Array(layers(of: 2 << 30)[0...1]), points: [LSN(1000)]))
+        #expect(plan(layers(of: 3 << 30)).step == .none)
+    }
+
     @Test func `a busy writer raises the number of deltas that triggers compaction`() {
         func layers(_ count: UInt32) -> [LayerDescriptor] {
             (1...count).map { delta(10 + $0, UInt64($0) * 10, 32 << 20) }
