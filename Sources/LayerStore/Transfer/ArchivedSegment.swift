@@ -44,6 +44,8 @@ package struct ArchivedSegment: Sendable {
     package init(_ volume: VolumeID, _ group: GroupID, decoding bytes: ByteBuffer) throws(LayerStoreError) {
         self.init(volume, group)
         manifest = try Manifest(decoding: bytes, identity)
+        // A backup's layers are all sealed for its own volume. A clone's have the same key, and must not pass for them.
+        manifest.origins = []
     }
 
     package var encoded: ByteBuffer { manifest.encode(identity) }
