@@ -11,7 +11,7 @@ import pytest
 
 from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.image import instances_on_image
-from harness.region import amcheck
+from harness.region import amcheck, until
 
 
 def write(region, word):
@@ -76,6 +76,25 @@ def test_the_cache_is_encrypted(make_region, layout):
         assert count(region, "latesecret") == 20000
         region.command("instance", "remove", "demo-1")
         region.wait("the reader's directory is gone", lambda _: not cache.parent.exists())
+
+
+@pytest.mark.long
+def test_a_disabled_key_locks_the_cache_that_a_crash_has_left(make_region):
+    region = make_region(arguments=["--no-demo"])
+    with instances_on_image(region) as disk:
+        disk.let_encrypt()
+        region.up()
+        kms, rds, engine = region.aws("kms"), region.aws(), "aurora-postgresql"
+        key = kms.create_key()["KeyMetadata"]["KeyId"]
+        rds.create_db_cluster(
+            DBClusterIdentifier="shop", Engine=engine, MasterUsername="app", MasterUserPassword="long-enough", KmsKeyId=key)
+        rds.create_db_instance(
+            DBClusterIdentifier="shop", DBInstanceIdentifier="shop-1", Engine=engine, DBInstanceClass="db.t4g.medium")
+        until("it is available", lambda: rds.describe_db_instances()["DBInstances"][0]["DBInstanceStatus"] == "available")
+        kms.disable_key(KeyId=key)
+        region.crash()
+        region.up()
+        assert_locked(region.directory / "instances/shop-1/volume")
 
 
 def test_no_process_may_dump_core(make_region):

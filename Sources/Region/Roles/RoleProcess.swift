@@ -85,6 +85,8 @@ package final class RoleProcess: Sendable {
         }
         try process.host?.start()
         for instance in process.instances where instance.role.isLocked != true { instance.start() }
+        // A crash has left their caches open, and no stop will come.
+        for instance in process.instances where instance.role.isLocked == true { instance.lockCache() }
         process.hosted.withLock { $0.removeAll { $0.role.isLocked == true } }
         let server = try AdminServer(path: configuration.adminSocket) { [process] request, emit in
             try process.answer(request, emit: emit)
@@ -219,7 +221,10 @@ package final class RoleProcess: Sendable {
         host?.noteKey(of: volume)
         guard let role = adoption.instance else { return }
         guard let current = instances.first(where: { $0.role.id == role.id }) else {
-            return role.isLocked == true ? () : start(role)
+            guard role.isLocked == true else { return start(role) }
+            // A deposed writer has left its cache open, because it expected to return.
+            CacheKey(ofInstance: role.directory)?.withdraw()
+            return
         }
         let isSame =
             current.role.part == role.part && current.role.volume == role.volume
