@@ -285,3 +285,22 @@ def test_damaged_documents_do_not_block_other_backups(make_region, tmp_path):
     region.command("backup", "restore", "copy", "--cluster", report["clusters"][0]["volume"])
     region.command("backup", "delete", "hurt")
     assert not (store / "snapshots/hurt.json").exists()
+
+
+@pytest.mark.long
+def test_a_late_claim_of_the_previous_supervisor_does_not_end_backups(make_region, tmp_path):
+    """One that was cut off from the other machines may still reach the store."""
+    region = make_region(arguments=["--no-api"])
+    claims = []
+    for name in "first", "second", "third":
+        region.up("--backups", tmp_path / "store")
+        region.command("backup", "create", name)
+        [note] = tmp_path.glob("store/clusters/*.json")
+        claims.append(note.read_bytes())
+        if name != "third":
+            region.down()
+    note.write_bytes(claims[1])
+    region.command("backup", "create", "later")
+    # Any other claim is taken for that of a copy of the region.
+    note.write_bytes(claims[0])
+    assert "also backing up" in region.command("backup", "create", "last", check=False).stderr

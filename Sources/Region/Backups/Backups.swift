@@ -94,6 +94,8 @@ final class Backups: Sendable {
         var requests: [String: SnapshotRequest] = [:]
         /// Why the last `tidy` failed.
         var untidiness: String?
+        /// The `region` of the previous supervisor.
+        var predecessor: String?
 
         /// For deciding what is no longer needed: a damaged snapshot may need any restore point and any key.
         func checkSnapshotsAreIntact() throws {
@@ -120,6 +122,13 @@ final class Backups: Sendable {
         self.store = store
         catalog = BackupCatalog(store)
         self.logger = logger
+    }
+
+    /// Call once, before the metadata is copied to the machines that may take the region over.
+    func noteStart() throws {
+        let predecessor = try setup.metadata.setting("backupOwner")
+        state.withLock { $0.predecessor = predecessor }
+        try setup.metadata.set("backupOwner", to: region)
     }
 
     static var now: UInt64 { Date().microseconds }
@@ -316,8 +325,9 @@ final class Backups: Sendable {
     /// volumes, and would overwrite our layers. The region that started last wins, unless it is behind.
     func claim(_ id: VolumeID, _ note: ClusterNote) throws {
         let found = try catalog.note(of: id)
-        let claimed = state.withLock { $0.volumes[id]?.claimed }
-        if let found, found.region != region, claimed != nil {
+        let (claimed, predecessor) = state.withLock { ($0.volumes[id]?.claimed, $0.predecessor) }
+        // A supervisor that was cut off may make its first claim after its successor's.
+        if let found, found.region != region, found.region != predecessor, claimed != nil {
             throw RegionError(
                 "a copy of this region is also backing up \(note.cluster) to \(store.address)",
                 remedy: "give one of them another location with `borealis up --backups`")

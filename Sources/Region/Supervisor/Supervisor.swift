@@ -213,6 +213,7 @@ package final class Supervisor: Sendable {
         }
         self.server.withLock { $0 = server }
         try answerRivals()
+        try backups.noteStart()
         try setup.saveCopies()
         if !HugePages.offer() {
             logger.notice(
