@@ -392,12 +392,15 @@ def test_replaying_a_long_journal_takes_no_more_memory_than_writing_it(make_regi
     region.up()
     # Its log is not worth a layer yet, and keeps the journal's files from being recycled.
     region.command("clone", "idle")
+    [idle_url] = (cluster["writer"]["url"] for cluster in region.status()["clusters"] if cluster["id"] == "idle")
 
     def peak_megabytes():
         status = pathlib.Path(f"/proc/{region.process('storage-a')}/status").read_text()
         return int(status.split("VmHWM:")[1].split()[0]) >> 10
-    with region.connect() as connection:
+    with region.connect() as connection, psycopg.connect(idle_url, autocommit=True) as idle:
         while len(list(region.directory.glob("storage/storage-a/journal/journal-*"))) < 7:
+            # A backup may have turned its earlier log into a layer.
+            idle.execute("DROP TABLE IF EXISTS t; CREATE TABLE t ()")
             connection.execute(
                 "DROP TABLE IF EXISTS t; CREATE TABLE t AS SELECT string_agg(md5(random()::text), '') "
                 "FROM generate_series(1, 300000) i GROUP BY i / 20")
