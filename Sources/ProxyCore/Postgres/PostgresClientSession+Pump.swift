@@ -10,7 +10,7 @@ public import PostgresWire
 extension PostgresClientSession {
     /// With this many responses outstanding, the proxy stops queueing its own responses to Close.
     private static let queuedResponsesMax = 1024
-    /// A message of a few bytes can make the proxy prepare a large statement again. This is twice a client's statements.
+    /// A few bytes can make the proxy prepare a large statement again. This is twice what a client may have prepared.
     private static let turnBytesMax = 64 << 20
     /// Outside a COPY the server ignores CopyDone, so no back-pressure limits how many are queued.
     private static let copyEndsMax = 1 << 20

@@ -127,7 +127,10 @@ struct SettingChanges {
 
     mutating func append(_ later: SettingChanges) {
         if later.resetsAll { resetAll() }
-        for (name, assignment) in later.assignments { assign(name, assignment) }
+        guard !later.assignments.isEmpty else { return }
+        let names = Set(later.assignments.map(\.name))
+        assignments.removeAll { names.contains($0.name) }
+        assignments += later.assignments
     }
 }
 
