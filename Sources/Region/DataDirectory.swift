@@ -229,7 +229,7 @@ package struct DataDirectory: Sendable {
     /// Makes an instance's directory if its disk allows. The instance reports a broken disk itself, and must still get
     /// new settings: a former writer would otherwise keep claiming the volume.
     func makeForInstance(_ path: String) throws {
-        do { try make(path, mode: 0o711) } catch  where !Self.isSquatted(path) {}
+        do { try make(path, mode: 0o711) } catch { if Self.isSquatted(path) { throw error } }
     }
 
     /// Whether another account has created `path` in a place such as `/tmp`. It could replace the libraries in it.
