@@ -87,7 +87,7 @@ struct CatalogQuestion {
         if type == "boolean", value != nil { value = kind.isOn(value) ? "1" : "0" }
         // The engine adapter rejects settings that durability depends on, whatever their value.
         let isModifiable =
-            (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil && !Self.isCommand(name.lowercased())
+            (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil && !Self.isPrivileged(name.lowercased())
         return ParameterCatalogRecord.Parameter(
             name: name, value: value, dataType: type, allowed: allowed, isDynamic: isDynamic,
             isModifiable: isModifiable)
@@ -95,15 +95,20 @@ struct CatalogQuestion {
 
     private static let unlikely = "borealis"
 
-    /// Whether the engine may run or load the value with all its privileges. Permission to edit a group must not
-    /// amount to those.
-    private static func isCommand(_ name: String) -> Bool {
-        let others = [
-            "init_slave", "plugin_dir", "dynamic_library_path", "extension_control_path", "jit_provider",
-            "archive_library",
-        ]
-        return name.hasSuffix("_command") || name.hasPrefix("wsrep_") || others.contains(name)
+    /// Whether the setting makes the engine run code, use files or trust addresses of its author's choice. Permission
+    /// to edit a group must not amount to the engine's privileges.
+    private static func isPrivileged(_ name: String) -> Bool {
+        name.hasSuffix("_command") || name.hasPrefix("wsrep_") || privileged.contains(name)
     }
+
+    private static let privileged: Set = [
+        // PostgreSQL
+        "archive_library", "dynamic_library_path", "extension_control_path", "extension_destdir", "jit_provider",
+        "krb_server_keyfile", "ssl_ca_file", "ssl_crl_dir", "ssl_crl_file", "ssl_dh_params_file",
+        // MariaDB
+        "character_sets_dir", "core_file", "ft_stopword_file", "init_slave", "innodb_tmpdir", "lc_messages_dir",
+        "plugin_dir", "proxy_protocol_networks", "slave_load_tmpdir", "ssl_ca", "ssl_capath", "ssl_crl", "ssl_crlpath",
+    ]
 }
 
 extension ParameterCatalogRecord {

@@ -317,6 +317,8 @@ package struct MariaConfiguration: Sendable {
         "relay_log_index": "a reader keeps it local", "relay_log_info_file": "a reader keeps it local",
         "master_info_file": "a reader keeps it local",
         "innodb_force_recovery": "it can discard committed changes at startup",
+        "aria_force_start_after_recovery_failures": "it can discard committed changes at startup",
+        "log_ddl_recovery": "it must be in the volume",
         "tc_heuristic_recover": "it resolves prepared transactions without knowing their outcome",
         "init_rpl_role": "a replica's recovery discards commits that are only in the binlog",
         "rpl_semi_sync_slave_enabled": "a replica's recovery discards commits that are only in the binlog",
@@ -426,7 +428,7 @@ package struct MariaConfiguration: Sendable {
     /// matters to a new data directory, such as `lower_case_table_names`, is a single word.
     package var forInstaller: MariaConfiguration {
         var plain = self
-        plain.overrides = overrides.filter { $0.value.wholeMatch(of: /[A-Za-z0-9_.,:+-]*/) != nil }
+        plain.overrides = overrides.filter { $0.value.wholeMatch(of: #/ *[A-Za-z0-9_.,:;=/+-]* */#) != nil }
         return plain
     }
 

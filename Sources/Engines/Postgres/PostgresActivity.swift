@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ClientText
+internal import Foundation
 
 /// Parses PostgreSQL's client activity from its log: statements from pgaudit's records, errors and connections from the
 /// server's.
@@ -13,7 +14,8 @@ struct PostgresActivity: ActivityReader {
     /// Given on the command line, which `ALTER SYSTEM` cannot override.
     static func settings(libraries: String?) -> [String: String] {
         // If the list has a syntax error, such as a comma at its end, the server starts without any library.
-        let names = (libraries ?? "").split { $0 == "," || $0 == "\"" || $0.isWhitespace }
+        let names = (libraries ?? "").split { $0 == "," || $0 == "\"" }
+            .map { $0.trimmingCharacters(in: .whitespacesAndNewlines) }.filter { !$0.isEmpty }
         return [
             "shared_preload_libraries": (names + ["pgaudit"]).joined(separator: ","),
             "pgaudit.log": "all", "pgaudit.log_level": "log", "pgaudit.log_parameter": "on", "pgaudit.log_rows": "on",
