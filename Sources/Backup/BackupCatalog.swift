@@ -21,8 +21,18 @@ package import VolumeModel
 /// An object is written after those that it refers to, and removed before them.
 package struct BackupCatalog: Sendable {
     package let store: any ObjectStore
+    /// Signs the restore points and manifests that are saved, and authenticates those that are read. Listing and
+    /// expiry do without it, because they must work while a volume's key is disabled.
+    private var key: BackupKey?
 
     package init(_ store: any ObjectStore) { self.store = store }
+
+    /// The catalog for making, restoring or verifying the backups of the volume that has this key.
+    package func authenticated(by key: BackupKey) -> BackupCatalog {
+        var catalog = self
+        catalog.key = key
+        return catalog
+    }
 
     // MARK: - Documents
 
@@ -34,24 +44,30 @@ package struct BackupCatalog: Sendable {
         return checksumKey + Data("\(crc),".utf8) + members
     }
 
-    private func read<Value: Decodable>(_ name: String) throws -> Value? {
-        guard let data = try store.get(name) else { return nil }
-        func damaged(_ what: String) -> ObjectStoreError {
-            ObjectStoreError(
-                "\(store.address)/\(name) is damaged: \(what)",
-                remedy: "put back a good copy; removing it gives up the backups that it describes", isDamage: true)
-        }
-        let members = data.drop { $0 != UInt8(ascii: ",") }.dropFirst()
-        guard !data.starts(with: Self.checksumKey) || data == Self.checksummed(members: members) else {
-            throw damaged("its checksum is wrong")
-        }
-        do { return try JSONDecoder().decode(Value.self, from: data) } catch { throw damaged("\(error)") }
+    private func damaged(_ name: String, _ what: String) -> ObjectStoreError {
+        ObjectStoreError(
+            "\(store.address)/\(name) is damaged: \(what)",
+            remedy: "put back a good copy; removing it gives up the backups that it describes", isDamage: true)
     }
 
-    private func write(_ value: some Encodable, to name: String) throws {
+    private func forged(_ name: String) -> ObjectStoreError { damaged(name, "it was changed in the store") }
+
+    private func read<Value: Decodable>(_ name: String, signedBy key: BackupKey? = nil) throws -> Value? {
+        guard let data = try store.get(name) else { return nil }
+        var members = data.dropFirst()
+        if data.starts(with: Self.checksumKey) {
+            members = data.drop { $0 != UInt8(ascii: ",") }.dropFirst()
+            guard data == Self.checksummed(members: members) else { throw damaged(name, "its checksum is wrong") }
+        }
+        if let key, !key.accepts(members, as: name) { throw forged(name) }
+        do { return try JSONDecoder().decode(Value.self, from: data) } catch { throw damaged(name, "\(error)") }
+    }
+
+    private func write(_ value: some Encodable, to name: String, signedBy key: BackupKey? = nil) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        try store.put(name, Self.checksummed(members: encoder.encode(value).dropFirst()))
+        let members = try encoder.encode(value).dropFirst()
+        try store.put(name, Self.checksummed(members: key?.signed(members, as: name) ?? members))
     }
 
     // MARK: - Snapshots
@@ -64,16 +80,33 @@ package struct BackupCatalog: Sendable {
     ) throws -> [Snapshot] {
         // Some S3 clients leave an empty object to mark a folder.
         try store.list("snapshots/").filter { $0.hasSuffix(".json") }.compactMap { object -> Snapshot? in
-            do { return try read(object) } catch let error as ObjectStoreError where error.isDamage {
-                try onDamage(String(object.dropFirst("snapshots/".count).dropLast(".json".count)), error)
+            let name = String(object.dropFirst("snapshots/".count).dropLast(".json".count))
+            do { return try snapshot(name) } catch let error as ObjectStoreError where error.isDamage {
+                try onDamage(name, error)
                 return nil
             }
         }
     }
 
-    package func snapshot(_ name: String) throws -> Snapshot? { try read(Self.name(snapshot: name)) }
-    package func save(_ snapshot: Snapshot) throws { try write(snapshot, to: Self.name(snapshot: snapshot.name)) }
+    package func snapshot(_ name: String) throws -> Snapshot? {
+        let snapshot: Snapshot? = try read(Self.name(snapshot: name))
+        if let snapshot, snapshot.name != name { throw forged(Self.name(snapshot: name)) }
+        return snapshot
+    }
+
     package func removeSnapshot(_ name: String) throws { try store.remove(Self.name(snapshot: name)) }
+
+    package func save(_ snapshot: Snapshot, signedBy key: BackupKey) throws {
+        try write(snapshot, to: Self.name(snapshot: snapshot.name), signedBy: key)
+    }
+
+    /// Authenticates a snapshot that has been read. That is a second step, because the key is in its note.
+    ///
+    /// - Returns: false if it has been deleted or replaced since
+    /// - Throws: if it was changed in the store
+    package func confirm(_ snapshot: Snapshot, signedBy key: BackupKey) throws -> Bool {
+        try read(Self.name(snapshot: snapshot.name), signedBy: key) == snapshot
+    }
 
     // MARK: - Volumes
 
@@ -117,11 +150,14 @@ package struct BackupCatalog: Sendable {
     }
 
     package func point(_ lsn: UInt64, of volume: VolumeID) throws -> RestorePoint? {
-        try read(Self.name(volume, point: lsn))
+        let name = Self.name(volume, point: lsn)
+        let point: RestorePoint? = try read(name, signedBy: key)
+        if let point, point.lsn != lsn { throw forged(name) }
+        return point
     }
 
-    func save(_ point: RestorePoint, of volume: VolumeID) throws {
-        try write(point, to: Self.name(volume, point: point.lsn))
+    package func save(_ point: RestorePoint, of volume: VolumeID) throws {
+        try write(point, to: Self.name(volume, point: point.lsn), signedBy: key)
     }
 
     // MARK: - Layers
@@ -139,19 +175,26 @@ package struct BackupCatalog: Sendable {
         guard let data = try store.get(name) else {
             throw ObjectStoreError("\(store.address)/\(name) is missing", remedy: "choose another time or snapshot")
         }
-        return try ArchivedSegment(volume, group, decoding: ByteBuffer(data: data))
+        return try ArchivedSegment(volume, group, decoding: content(ofManifest: name, data))
     }
 
     /// Nil if the manifest is missing or damaged.
     /// - Throws: if the store fails
     func segmentIfReadable(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) throws -> ArchivedSegment? {
-        try store.get(Self.name(volume, group, manifest: manifest)).flatMap {
-            try? ArchivedSegment(volume, group, decoding: ByteBuffer(data: $0))
+        let name = Self.name(volume, group, manifest: manifest)
+        return try store.get(name).flatMap {
+            try? ArchivedSegment(volume, group, decoding: content(ofManifest: name, $0))
         }
     }
 
+    private func content(ofManifest name: String, _ stored: Data) throws -> ByteBuffer {
+        if let key, !key.accepts(stored, as: name) { throw forged(name) }
+        return ByteBuffer(data: BackupKey.split(stored).content)
+    }
+
     func save(_ segment: ArchivedSegment, _ volume: VolumeID, _ group: GroupID, manifest: UInt64) throws {
-        try store.put(Self.name(volume, group, manifest: manifest), Data(buffer: segment.encoded))
+        let (name, content) = (Self.name(volume, group, manifest: manifest), Data(buffer: segment.encoded))
+        try store.put(name, key?.signed(content, as: name) ?? content)
     }
 
     // MARK: - Removal

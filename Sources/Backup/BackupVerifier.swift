@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
-package import Keyring
+internal import Keyring
 internal import LayerCore
 internal import LayerStore
 internal import ObjectStore
@@ -26,10 +26,10 @@ package struct BackupVerifier {
     private var checked: [String: [Damage]] = [:]
 
     /// - Parameter staging: an existing directory with room for one layer
-    package init(_ volume: VolumeID, dataKey: DataKey, in catalog: BackupCatalog, staging: String) {
+    package init(_ volume: VolumeID, key: BackupKey, in catalog: BackupCatalog, staging: String) {
         self.volume = volume
-        self.catalog = catalog
-        self.dataKey = dataKey
+        self.catalog = catalog.authenticated(by: key)
+        dataKey = key.dataKey
         self.staging = staging
     }
 
@@ -45,7 +45,7 @@ package struct BackupVerifier {
         var pending = points
         while let newest = pending.last {
             for point in pending.reversed() {
-                let found = try point.groups.flatMap { try damage(in: $0, progress) }
+                let found = try damage(inPoint: point.lsn, progress)
                 // Expiry removes a point before its objects.
                 if !found.isEmpty, try exists(point) { result += found.map { (point.lsn, $0) } }
             }
@@ -55,7 +55,17 @@ package struct BackupVerifier {
         return result
     }
 
-    private func exists(_ point: RestorePoint) throws -> Bool { try catalog.point(point.lsn, of: volume) != nil }
+    private func exists(_ point: RestorePoint) throws -> Bool {
+        try catalog.store.get(BackupCatalog.name(volume, point: point.lsn)) != nil
+    }
+
+    private mutating func damage(inPoint lsn: UInt64, _ progress: (UInt64) -> Void) throws -> [Damage] {
+        let point: RestorePoint?
+        do { point = try catalog.point(lsn, of: volume) } catch let error as ObjectStoreError where error.isDamage {
+            return [Damage(object: BackupCatalog.name(volume, point: lsn), reason: "changed in the store")]
+        }
+        return try point?.groups.flatMap { try damage(in: $0, progress) } ?? []
+    }
 
     private mutating func damage(in entry: RestorePoint.Group, _ progress: (UInt64) -> Void) throws -> [Damage] {
         let group = GroupID(entry.group)

@@ -36,6 +36,11 @@ extension ClusterNote {
     }
 
     /// Throws like `opened`.
+    package func backupKey(of volume: VolumeID, _ keys: any KeyProvider) throws -> BackupKey {
+        BackupKey(try plainDataKey(of: volume, keys), requiresSignatures: isSigned == true)
+    }
+
+    /// Throws like `opened`.
     package func plainDataKey(of volume: VolumeID, _ keys: any KeyProvider) throws -> DataKey {
         let key: DataKey
         do {
@@ -59,7 +64,7 @@ extension ClusterNote {
         let sorted = settings.sorted { $0.key.utf8.lexicographicallyPrecedes($1.key.utf8) }
         let members =
             [cluster, engine, "\(majorVersion ?? 0)", "\(port)", superuser, password.sealed.base64EncodedString()]
-            + ["\(chunkBytes)"] + sorted.flatMap { [$0.key, $0.value] }
+            + ["\(chunkBytes)"] + sorted.flatMap { [$0.key, $0.value] } + (isSigned == true ? ["signed"] : [])
         let digest = SHA256.hash(data: Data(members.map { "\($0.utf8.count):\($0)" }.joined().utf8))
         return "\(VolumeKeys.context(volume)) note \(Data(digest).base64EncodedString())"
     }

@@ -21,6 +21,8 @@ package struct ClusterNote: Codable, Sendable, Equatable {
     package var region: String
     /// Whether `dataKey` is bound to the other members: see `sealed`. Nil in memory, and in older backups.
     package var isSealed: Bool?
+    /// Whether all backups of the volume are signed: see ``BackupKey``. Nil if an older version created the volume.
+    package var isSigned: Bool?
 
     package init(
         region: String, cluster: String, engine: String, port: Int, superuser: String, password: WrappedKey,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
-package import Keyring
+internal import Keyring
 internal import LayerCore
 internal import LayerStore
 internal import ObjectStore
@@ -65,12 +65,12 @@ package final class VolumeBackup: Sendable {
     ///   - staging: a directory for layers awaiting upload; created on demand and removed afterwards
     ///   - historyBytes: how much log the storage nodes retain
     package init(
-        _ volume: VolumeID, dataKey: DataKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64
+        _ volume: VolumeID, key: BackupKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64
     ) {
         self.historyBytes = historyBytes
         self.volume = volume
-        self.catalog = catalog
-        self.dataKey = dataKey
+        self.catalog = catalog.authenticated(by: key)
+        dataKey = key.dataKey
         self.staging = staging
     }
 

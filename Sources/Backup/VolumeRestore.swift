@@ -25,6 +25,8 @@ package struct RestoreSource: Codable, Hashable, Sendable {
     package var time: UInt64?
     package var chunkBytes: UInt64
     package var dataKey: WrappedKey
+    /// As in ``ClusterNote``.
+    package var isSigned: Bool?
 
     package init(store: String, volume: String, point: UInt64, time: UInt64?, note: ClusterNote) {
         self.store = store
@@ -33,6 +35,7 @@ package struct RestoreSource: Codable, Hashable, Sendable {
         self.time = time
         chunkBytes = note.chunkBytes
         dataKey = note.dataKey
+        isSigned = note.isSigned
     }
 }
 
@@ -59,8 +62,9 @@ package struct VolumeRestore {
         self.source = source
         self.volume = volume
         self.staging = staging
-        catalog = try Self.findCatalog(of: source, volume, environment: environment)
         dataKey = try keys.unwrap(source.dataKey, context: VolumeKeys.context(volume))
+        catalog = try Self.findCatalog(of: source, volume, environment: environment)
+            .authenticated(by: BackupKey(dataKey, requiresSignatures: source.isSigned == true))
     }
 
     /// Prefers the original store: a copy in the newer one may not be complete yet.

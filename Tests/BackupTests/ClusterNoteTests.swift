@@ -61,6 +61,15 @@ import VolumeModel
         #expect("\(error as Any)".contains("less than a block"))
     }
 
+    @Test func `a sealed note cannot be made to accept unsigned backups`() throws {
+        var signed = note
+        signed.isSigned = true
+        var stored = try signed.sealed(for: volume, keys)
+        #expect(try stored.opened(for: volume, keys).isSigned == true)
+        stored.isSigned = nil
+        #expect(throws: (any Error).self) { try stored.backupKey(of: volume, keys) }
+    }
+
     @Test func `a sealed note that was changed does not open`() throws {
         let password = try keys.createDataKey(context: "password").wrapped
         let changes: [(inout ClusterNote) -> Void] = [

@@ -233,9 +233,12 @@ def test_a_clock_that_was_set_back(make_region):
     region.up("--backup-days", 1)
     region.command("backup", "create", "before")
     region.down()
+    # Only the backups of a volume from an older version can be edited.
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as metadata, metadata:
+        metadata.execute("UPDATE volume SET hasUnsignedBackups = 1")
     for file in (region.directory / "backups").glob("vol-*/points/*.json"):
         point = json.loads(file.read_text())
-        del point["crc32c"]
+        del point["crc32c"], point["hmac"]
         file.write_text(json.dumps({**point, "time": point["time"] + 7200 * 10**6}))
     region.up()
     with region.connect() as connection:
@@ -450,20 +453,46 @@ def test_a_restore_spreads_a_large_file_over_protection_groups(make_region):
     region.down()
 
 
-def test_a_note_that_was_changed_in_the_store_is_not_restored(make_region):
+def test_a_snapshot_that_was_changed_in_the_store_is_not_restored(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
     region.command("backup", "create", "kept")
     file = region.directory / "backups/snapshots/kept.json"
+    shutil.copy(file, file.with_name("other.json"))
+    result = region.command("backup", "restore", "copy", "--snapshot", "other", check=False)
+    assert "changed in the store" in result.stderr
+    assert "other.json is damaged" in region.command("backup", "verify", check=False).stderr
+    file.with_name("other.json").unlink()
+
     snapshot = json.loads(file.read_text())
-    del snapshot["crc32c"]
-    snapshot["cluster"]["settings"].update(archive_mode="on", archive_command="true")
-    for forged in snapshot["cluster"], {**snapshot["cluster"], "isSealed": None}:
-        file.write_text(json.dumps({**snapshot, "cluster": forged}))
+    del snapshot["crc32c"], snapshot["hmac"]
+    note = snapshot["cluster"]
+    harmful = {**note, "settings": {**note["settings"], "archive_mode": "on", "archive_command": "true"}}
+    for change in ({"cluster": harmful}, {"cluster": {**harmful, "isSealed": None}}, {"moment": snapshot["time"] - 1},
+                   {"cluster": {**note, "isSigned": None}}):
+        file.write_text(json.dumps({**snapshot, **change}))
         result = region.command("backup", "restore", "copy", "--snapshot", "kept", check=False)
         assert "changed in the store" in result.stderr
         assert verify(region)[0]["affectedSnapshots"] == ["kept"]
     assert [cluster["id"] for cluster in region.status()["clusters"]] == ["demo"]
+
+
+@pytest.mark.long
+def test_an_old_restore_point_does_not_pass_for_a_later_one(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "old")
+    later = moment()
+    region.down()
+    file = max(region.directory.glob("backups/vol-*/points/*.json"))
+    point = json.loads(file.read_text())
+    del point["crc32c"], point["hmac"]
+    file.write_text(json.dumps({**point, "time": int(time.time() * 10**6)}))
+    region.up()
+    result = region.command("backup", "restore", "copy", "--cluster", "demo", "--time", later, check=False)
+    assert f"{file.name} is damaged: it was changed in the store" in result.stderr
+    assert [cluster["id"] for cluster in region.status()["clusters"]] == ["demo"]
+    assert verify(region)[0]["isLatestAffected"]
 
 
 @pytest.mark.long

@@ -70,15 +70,15 @@ package struct BackupCheck {
         var points = try catalog.points(of: id)
         var result = Volume(
             cluster: cluster, volume: "\(id)", restorePoints: points.count, snapshots: snapshots.map(\.name))
-        var dataKey: DataKey?
+        var key: BackupKey?
         for (name, note) in Self.neededNotes(of: id, note, snapshots, points) {
             do {
-                if let note { dataKey = try open(note, of: id) } else { result.problems[name] = "missing" }
+                if let note { key = try open(note, of: id) } else { result.problems[name] = "missing" }
             } catch { result.problems[name] = "\(error)" }
         }
         var damaged: Set<UInt64> = []
-        if let dataKey {
-            var verifier = BackupVerifier(id, dataKey: dataKey, in: catalog, staging: staging)
+        if let key {
+            var verifier = BackupVerifier(id, key: key, in: catalog, staging: staging)
             for (lsn, damage) in try verifier.damage(in: &points, progress: progress) {
                 result.problems[damage.object] = damage.reason
                 damaged.insert(lsn)
@@ -87,8 +87,8 @@ package struct BackupCheck {
         }
         for snapshot in snapshots {
             let name = BackupCatalog.name(snapshot: snapshot.name)
-            if !points.contains(where: { $0.lsn == snapshot.lsn }), try catalog.snapshot(snapshot.name) == snapshot {
-                result.problems[name] = "its restore point is missing"
+            if let key, result.problems[name] == nil {
+                result.problems[name] = try problem(with: snapshot, key, among: points)
             }
             if result.problems[name] != nil || damaged.contains(snapshot.lsn) {
                 result.affectedSnapshots.append(snapshot.name)
@@ -97,6 +97,13 @@ package struct BackupCheck {
         result.isLatestAffected =
             result.problems[BackupCatalog.name(id)] != nil || points.last.map { damaged.contains($0.lsn) } == true
         return result
+    }
+
+    private func problem(with snapshot: Snapshot, _ key: BackupKey, among points: [RestorePoint]) throws -> String? {
+        do {
+            guard try catalog.confirm(snapshot, signedBy: key) else { return nil }
+        } catch let error as ObjectStoreError where error.isDamage { return "changed in the store" }
+        return points.contains { $0.lsn == snapshot.lsn } ? nil : "its restore point is missing"
     }
 
     /// By object name. Each snapshot has its own sealed copy of the data key. If only copies under other master keys
@@ -111,8 +118,8 @@ package struct BackupCheck {
     }
 
     /// A restore needs both of a note's secrets.
-    private func open(_ note: ClusterNote, of volume: VolumeID) throws -> DataKey {
+    private func open(_ note: ClusterNote, of volume: VolumeID) throws -> BackupKey {
         _ = try keys.unwrapText(note.password, context: WrapContext.password(of: note.cluster))
-        return try note.plainDataKey(of: volume, keys)
+        return try note.backupKey(of: volume, keys)
     }
 }

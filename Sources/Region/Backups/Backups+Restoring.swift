@@ -14,6 +14,8 @@ extension Backups {
         let source: RestoreSource
         /// The source cluster's note.
         let note: ClusterNote
+        /// The snapshot that was asked for, if any.
+        var snapshot: Snapshot?
     }
 
     /// Resolves a restore request to a restore point, which stays pinned until the metadata refers to it.
@@ -46,23 +48,31 @@ extension Backups {
             points.append(made)
         }
         let fitting = time.map { time in points.filter { $0.holds(time: time) } } ?? Array(points.suffix(1))
-        guard let found = try fitting.last(where: { try pin($0.lsn, of: volume) }) else {
-            throw try refusal(toRestore: source, at: time, from: volume, points)
-        }
+        guard let chosen = try fitting.last(where: { try pin($0.lsn, of: volume) }),
+            // The times by which it was chosen were not authenticated.
+            let found = try authenticPoint(chosen.lsn, of: volume, note), time.map(found.holds(time:)) ?? true
+        else { throw try refusal(toRestore: source, at: time, from: volume, points) }
         return origin(volume, found.lsn, time, note)
     }
 
+    /// - Throws: if it was changed in the store
+    func authenticPoint(_ lsn: UInt64, of volume: VolumeID, _ note: ClusterNote) throws -> RestorePoint? {
+        try catalog.authenticated(by: note.backupKey(of: volume, setup.keyring)).point(lsn, of: volume)
+    }
+
     private func origin(ofSnapshot name: String) throws -> Origin {
-        guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume) else {
-            throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
-        }
+        guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume),
+            try catalog.confirm(snapshot, signedBy: snapshot.cluster.backupKey(of: volume, setup.keyring))
+        else { throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`") }
         let note = try snapshot.cluster.opened(for: volume, setup.keyring)
         guard try pin(snapshot.lsn, of: volume) else {
             throw RegionError(
                 "the data of snapshot \(name) is missing from \(store.address)/\(volume)",
                 remedy: "put it back, or choose another snapshot")
         }
-        return origin(volume, snapshot.lsn, snapshot.moment, note)
+        var origin = origin(volume, snapshot.lsn, snapshot.moment, note)
+        origin.snapshot = snapshot
+        return origin
     }
 
     /// - Parameter newest: the time of the newest restore point; 0 if there is none

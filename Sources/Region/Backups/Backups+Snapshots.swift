@@ -89,20 +89,21 @@ extension Backups {
         try listing.withLock { _ in
             // The snapshot may have been deleted by now.
             guard state.withLock({ $0.requests[name]?.number == request.number }) else { return }
-            try save(snapshot)
+            try save(snapshot, of: volume)
         }
     }
 
     /// Idempotent. The caller holds `listing`.
-    private func save(_ snapshot: Snapshot) throws {
+    private func save(_ snapshot: Snapshot, of volume: VolumeID) throws {
         let name = snapshot.name
         let other = try catalog.snapshot(name)
         if let other, other.volume != snapshot.volume {
             throw RegionError("another region has created a snapshot named \(name)", remedy: "choose another name")
         }
-        do { if other == nil { try catalog.save(snapshot) } } catch {
+        let key = try snapshot.cluster.backupKey(of: volume, setup.keyring)
+        do { if other == nil { try catalog.save(snapshot, signedBy: key) } } catch {
             // It may have been stored all the same. This pin outlasts a cleanup that does not know of it.
-            if let volume = VolumeID(text: snapshot.volume) { _ = try? pin(snapshot.lsn, of: volume) }
+            _ = try? pin(snapshot.lsn, of: volume)
             throw error
         }
         state.withLock { state in
@@ -124,19 +125,21 @@ extension Backups {
         guard try knownSnapshots()[name] == nil else { return }
         let origin = try origin(of: request, end)
         let source = origin.source
-        guard let volume = VolumeID(text: source.volume), let point = try catalog.point(source.point, of: volume) else {
+        guard let volume = VolumeID(text: source.volume),
+            let point = try authenticPoint(source.point, of: volume, origin.note)
+        else {
             throw RegionError("the source's restore point no longer exists", remedy: "try again")
         }
         defer { unpin(source.point, of: volume) }
         var copy =
-            try request.snapshot.flatMap(catalog.snapshot)
+            origin.snapshot
             ?? Snapshot(name: name, volume: volume, point: point, moment: source.time, cluster: origin.note)
         copy.name = name
         copy.cluster = try origin.note.sealed(for: volume, setup.keyring, under: masterKey)
         try listing.withLock { [copy] _ in
             // A client that has given up may have deleted the copy by now.
             guard isAwaited() else { throw RegionError.disconnected }
-            try save(copy)
+            try save(copy, of: volume)
         }
     }
 

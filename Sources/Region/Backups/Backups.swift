@@ -270,12 +270,12 @@ final class Backups: Sendable {
 
     func backup(of id: VolumeID, _ note: ClusterNote) throws -> VolumeBackup {
         if let known = state.withLock({ $0.volumes[id]?.backup }) { return known }
-        let key = try note.plainDataKey(of: id, setup.keyring)
+        let key = try note.backupKey(of: id, setup.keyring)
         return state.withLock { state in
             let backup =
                 state.volumes[id]?.backup
                 ?? VolumeBackup(
-                    id, dataKey: key, to: catalog, staging: "\(setup.directory.run)/backup-\(id)",
+                    id, key: key, to: catalog, staging: "\(setup.directory.run)/backup-\(id)",
                     historyBytes: Self.historyBytes)
             state.volumes[id, default: Volume()].backup = backup
             return backup
@@ -346,6 +346,7 @@ final class Backups: Sendable {
             chunkBytes: volume.chunkBytes, settings: try setup.metadata.engineSettings(cluster: cluster.id))
         note.majorVersion = cluster.majorVersion
         note.apiName = cluster.apiName
+        note.isSigned = volume.hasUnsignedBackups ? nil : true
         return note
     }
 

@@ -110,6 +110,8 @@ package struct VolumeRecord: Sendable {
     package var groupBytes: UInt64
     package var chunkBytes: UInt64
     package var dataKey: WrappedKey
+    /// Whether a version that did not sign backups may have backed it up.
+    package var hasUnsignedBackups = false
 
     package init(id: VolumeID, groupBytes: UInt64, chunkBytes: UInt64, dataKey: WrappedKey) {
         self.id = id

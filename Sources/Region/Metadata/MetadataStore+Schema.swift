@@ -111,5 +111,9 @@ extension MetadataStore {
         "API names": "ALTER TABLE cluster ADD COLUMN apiName TEXT",
         "API names of instances": "ALTER TABLE instance ADD COLUMN apiName TEXT",
         "leaving instances": "ALTER TABLE instance ADD COLUMN isLeaving INTEGER NOT NULL DEFAULT 0",
+        "signed backups": """
+        ALTER TABLE volume ADD COLUMN hasUnsignedBackups INTEGER NOT NULL DEFAULT 0;
+        UPDATE volume SET hasUnsignedBackups = 1;
+        """,
     ]
 }

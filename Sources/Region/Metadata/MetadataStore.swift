@@ -117,11 +117,14 @@ package final class MetadataStore: Sendable {
 
     package func volumes() throws -> [VolumeRecord] {
         try remembered(\.volumes) { db in
-            try Row.fetchAll(db, sql: "SELECT id, groupBytes, chunkBytes, dataKey FROM volume ORDER BY id").map { row in
-                VolumeRecord(
+            try Row.fetchAll(db, sql: "SELECT * FROM volume ORDER BY id").map { row in
+                var volume = VolumeRecord(
                     id: try Self.volume(row["id"]), groupBytes: UInt64(bitPattern: row["groupBytes"] as Int64),
                     chunkBytes: UInt64(bitPattern: row["chunkBytes"] as Int64), dataKey: try Self.decode(row["dataKey"])
                 )
+                // A read-only copy is not migrated.
+                volume.hasUnsignedBackups = row["hasUnsignedBackups"] ?? true
+                return volume
             }
         }
     }

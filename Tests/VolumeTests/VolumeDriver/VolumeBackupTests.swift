@@ -74,10 +74,23 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         let store: EventfulStore
         let catalog: BackupCatalog
         let keyring: LocalKeyring
+        let key: BackupKey
         let backup: VolumeBackup
         let reader: VolumeReader
         let driver: VolumeDriver
-        let note: ClusterNote
+        var note: ClusterNote
+
+        /// The backup task of another process, which knows nothing of earlier backups.
+        func newBackup(to other: BackupCatalog? = nil) -> VolumeBackup {
+            VolumeBackup(volume, key: key, to: other ?? catalog, staging: "\(scratch)/staged", historyBytes: 1 << 30)
+        }
+
+        /// The objects that verification finds damaged.
+        func damage() throws -> [String] {
+            var points = try catalog.points(of: volume)
+            var verifier = BackupVerifier(volume, key: key, in: catalog, staging: scratch)
+            return try verifier.damage(in: &points) { _ in }.map(\.damage.object)
+        }
 
         func take(checkingIdleGroups: Bool = false) throws -> RestorePoint {
             let end = LSN(driver.status().end)
@@ -122,14 +135,16 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             defer { ring.unmap() }
             let reader = try VolumeReader(volume: Self.volume, access: .inProcess(host))
             defer { reader.close() }
-            let fixture = Fixture(
-                scratch: scratch, store: store, catalog: catalog, keyring: keyring,
+            let backupKey = BackupKey(key, requiresSignatures: true)
+            var fixture = Fixture(
+                scratch: scratch, store: store, catalog: catalog, keyring: keyring, key: backupKey,
                 backup: VolumeBackup(
-                    Self.volume, dataKey: key, to: catalog, staging: "\(scratch)/staging", historyBytes: historyBytes),
+                    Self.volume, key: backupKey, to: catalog, staging: "\(scratch)/staging", historyBytes: historyBytes),
                 reader: reader, driver: driver,
                 note: ClusterNote(
                     region: "r", cluster: "c", engine: "postgres", port: 1, superuser: "s", password: wrapped,
                     dataKey: wrapped, chunkBytes: driver.configuration.chunkBytes, settings: [:]))
+            fixture.note.isSigned = true
             try body(fixture, &ring)
         }
     }
@@ -331,10 +346,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     @Test func `a backup resumes from a failed one, even after an expiry in between`() throws {
         try run { fixture, ring in
             // So that there are several layers.
-            let other = VolumeBackup(
-                Self.volume, dataKey: SymmetricKey(size: .bits256),
-                to: BackupCatalog(DirectoryStore("\(fixture.scratch)/other")), staging: "\(fixture.scratch)/layer",
-                historyBytes: 1 << 30)
+            let other = fixture.newBackup(to: BackupCatalog(DirectoryStore("\(fixture.scratch)/other")))
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             ring.enter(Int(BX_OP_SIZE), file: 1, offset: 1)
             for text in ["1", "2", "3"] {
@@ -499,12 +511,9 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             try Self.settle(fixture, ring)
             var later = try fixture.take()
             later.lsn += 1 << 20
-            let name = "\(Self.volume)/points/" + String(repeating: "f", count: 16) + ".json"
-            try fixture.catalog.store.put(name, JSONEncoder().encode(later))
-            let other = VolumeBackup(
-                Self.volume, dataKey: SymmetricKey(size: .bits256), to: fixture.catalog,
-                staging: "\(fixture.scratch)/other", historyBytes: 1 << 30)
-            #expect(throws: ObjectStoreError.self) { try other.take(fixture.reader) }
+            try fixture.catalog.authenticated(by: fixture.key).save(later, of: Self.volume)
+            let error = #expect(throws: ObjectStoreError.self) { try fixture.newBackup().take(fixture.reader) }
+            #expect(error?.isDamage == false)
         }
     }
 
@@ -515,12 +524,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             try Self.settle(fixture, ring)
             var point = try fixture.take()
             point.witness?.time += differs ? 1 : 0
-            let name = try #require(try fixture.store.list("\(Self.volume)/points/").first)
-            try fixture.store.put(name, JSONEncoder().encode(point))
-            let restarted = VolumeBackup(
-                Self.volume, dataKey: SymmetricKey(size: .bits256), to: fixture.catalog,
-                staging: "\(fixture.scratch)/other", historyBytes: 1 << 30)
-            #expect(((try? restarted.take(fixture.reader)) == nil) == differs)
+            try fixture.catalog.authenticated(by: fixture.key).save(point, of: Self.volume)
+            #expect(((try? fixture.newBackup().take(fixture.reader)) == nil) == differs)
         }
     }
 
@@ -604,6 +609,60 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
+    /// - Parameter isSigned: with a key of the forger's choice
+    @Test(arguments: [false, true])
+    func `a forged restore point is neither restored nor built on`(isSigned: Bool) throws {
+        try run { fixture, ring in
+            let points = try Self.take(["1", "2"], fixture, &ring)
+            var forged = points[1]
+            forged.groups = points[0].groups
+            let key = BackupKey(SymmetricKey(size: .bits256), requiresSignatures: true)
+            try (isSigned ? fixture.catalog.authenticated(by: key) : fixture.catalog).save(forged, of: Self.volume)
+            #expect(#expect(throws: ObjectStoreError.self) { try fixture.restore(forged) }?.isDamage == true)
+            #expect(throws: ObjectStoreError.self) { try fixture.newBackup().take(fixture.reader) }
+            #expect(try fixture.damage() == fixture.store.list("\(Self.volume)/points/").suffix(1))
+            #expect(try fixture.restore(points[0]) == ["a": "1"])
+        }
+    }
+
+    private static func withoutSignature(_ manifest: Data?) throws -> Data {
+        try #require(manifest).drop { $0 != UInt8(ascii: ",") }.dropFirst()
+    }
+
+    @Test(arguments: [false, true])
+    func `an older manifest does not pass for the newest one`(isSigned: Bool) throws {
+        try run { fixture, ring in
+            let points = try Self.take(["1", "2"], fixture, &ring)
+            let names = try fixture.store.list("\(Self.volume)/g0/manifest-")
+            let older = try #require(try fixture.store.get(names[0]))
+            try fixture.store.put(names[1], isSigned ? older : Self.withoutSignature(older))
+            #expect(#expect(throws: ObjectStoreError.self) { try fixture.restore(points[1]) }?.isDamage == true)
+            #expect(try fixture.damage() == [names[1]])
+            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) }.lost == [names[1]])
+            #expect(try fixture.restore(fixture.take(checkingIdleGroups: true)) == ["a": "2"])
+        }
+    }
+
+    @Test func `an older version's unsigned backups are restored and built on`() throws {
+        try run { fixture, ring in
+            let point = try Self.take(["1"], fixture, &ring)[0]
+            try fixture.catalog.save(point, of: Self.volume)
+            for name in try fixture.store.list("\(Self.volume)/g0/manifest-") {
+                try fixture.store.put(name, Self.withoutSignature(fixture.store.get(name)))
+            }
+            var older = fixture
+            older.note.isSigned = nil
+            #expect(try older.restore(point) == ["a": "1"])
+
+            let files = fixture.store.files
+            let backup = VolumeBackup(
+                Self.volume, key: try older.note.backupKey(of: Self.volume, fixture.keyring), to: fixture.catalog,
+                staging: "\(fixture.scratch)/staged", historyBytes: 1 << 30)
+            let again = try backup.take(fixture.reader, checkingIdleGroups: true)
+            #expect(again.map(\.lsn) == [point.lsn] && fixture.store.files == files)
+        }
+    }
+
     @Test func `verification follows damage into the successor of a point that has expired`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
@@ -615,8 +674,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             _ = try fixture.backup.expire { _ in [newest.lsn] }
             let layer = try #require(try fixture.store.list("\(Self.volume)/g0/layer-").first)
             try fixture.store.put(layer, Data(count: 10))
-            let key = try fixture.keyring.unwrap(fixture.note.dataKey, context: VolumeKeys.context(Self.volume))
-            var verifier = BackupVerifier(Self.volume, dataKey: key, in: fixture.catalog, staging: fixture.scratch)
+            var verifier = BackupVerifier(Self.volume, key: fixture.key, in: fixture.catalog, staging: fixture.scratch)
             let found = try verifier.damage(in: &points) { _ in }
             #expect(found.map(\.point) == [newest.lsn] && found.map(\.damage.object) == [layer])
         }
