@@ -193,7 +193,7 @@ let package = Package(
         .testTarget(name: "LogWireTests", dependencies: ["LogWire", "VolumeModel", "CBorealis", nioCore]),
         .testTarget(name: "NetworkModelTests", dependencies: ["NetworkModel"]),
         .testTarget(name: "AWSProtocolTests", dependencies: ["AWSProtocol", crypto]),
-        .testTarget(name: "ObjectStoreTests", dependencies: ["ObjectStore"]),
+        .testTarget(name: "ObjectStoreTests", dependencies: ["ObjectStore", nioCore, nioHTTP1, nioPosix]),
         .testTarget(
             name: "BackupTests", dependencies: ["Backup", "Files", "Keyring", "LayerCore", "VolumeModel", crypto]),
         .testTarget(name: "SQLClientTests", dependencies: ["SQLClient", "Engines", "MySQLWire", nioCore]),

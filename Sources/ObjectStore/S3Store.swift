@@ -280,6 +280,8 @@ private final class UploadFile: Sendable {
         let written = writer.write(.byteBuffer(piece))
         // If the file ends early, the request fails on the content length mismatch.
         guard end < length, piece.readableBytes > 0 else { return written }
-        return written.flatMap { self.send(to: writer, from: end) }
+        // A write succeeds at once until the connection asks for a pause. If the connection belongs to another event
+        // loop, that request waits in this loop's queue, so the next piece must queue behind it.
+        return written.flatMapWithEventLoop { _, loop in loop.flatSubmit { self.send(to: writer, from: end) } }
     }
 }

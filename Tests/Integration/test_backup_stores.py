@@ -6,19 +6,23 @@ import contextlib
 import hashlib
 import io
 import json
+import os
 import select
 import shutil
 import socket
+import subprocess
 import threading
 import time
 import urllib.parse
 
+import boto3
+import botocore.exceptions
 import psycopg
 import pytest
 import werkzeug.serving
 from moto.server import ThreadedMotoServer, create_backend_app
 
-from harness.region import Failed, free_port, moment
+from harness.region import Failed, free_port, moment, until
 from test_backup import connect, query, restore, verify
 
 
@@ -29,7 +33,6 @@ def test_another_region(make_region, tmp_path, monkeypatch):
     server.start()
     try:
         host, port = server.get_host_and_port()
-        import boto3
         s3 = boto3.client(
             "s3", endpoint_url=f"http://{host}:{port}", region_name="us-east-1", aws_access_key_id="key",
             aws_secret_access_key="secret")
@@ -79,6 +82,60 @@ def test_another_region(make_region, tmp_path, monkeypatch):
             assert cursor.fetchone() == checksum
     finally:
         server.stop()
+
+
+@pytest.fixture
+def minio(tmp_path):
+    """A client of a real S3 server, which unlike moto checks signatures and keeps connections open."""
+    program = shutil.which("minio")
+    if not program:
+        if not shutil.which("micromamba"):
+            pytest.skip("install minio or micromamba")
+        line = ["micromamba", "create", "--quiet", "--yes", "--prefix", tmp_path / "minio", "--channel", "conda-forge"]
+        subprocess.run([*line, "minio-server"], check=True, timeout=900, stdin=subprocess.DEVNULL)
+        program = tmp_path / "minio/bin/minio"
+    address = f"127.0.0.1:{free_port()}"
+    settings = {"MINIO_ROOT_USER": "key", "MINIO_ROOT_PASSWORD": "se/cr+et", "MINIO_BROWSER": "off", "MINIO_UPDATE": "off"}
+    line = ["timeout", "900", program, "server", "--quiet", "--certs-dir", tmp_path / "certs", "--address", address]
+    with subprocess.Popen([*line, tmp_path / "s3"], env={**os.environ, **settings}) as server:
+        s3 = boto3.client(
+            "s3", endpoint_url=f"http://{address}", region_name="us-east-1", aws_access_key_id="key",
+            aws_secret_access_key="se/cr+et")
+
+        def is_up():
+            with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
+                return s3.list_buckets()
+        try:
+            until("MinIO answers", is_up)
+            yield s3
+        finally:
+            server.terminate()
+
+
+@pytest.mark.long
+def test_a_real_bucket(make_region, minio, monkeypatch):
+    minio.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    # The snapshots come on the second page of their list.
+    for number in range(1001):
+        minio.put_object(Bucket="locked", Key=f"a/b/snapshots/0{number}", Body=b"")
+    monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
+    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "se/cr+et")
+    region = make_region(arguments=["--no-api", "--backups", f"s3://locked/a/b?endpoint={minio.meta.endpoint_url}"])
+    region.up()
+    checksum = "SELECT count(*), sum(hashtext(body)) FROM kept"
+    with region.connect() as connection:
+        # Layers of this size are downloaded in several ranges.
+        connection.execute("CREATE TABLE kept AS SELECT gen_random_uuid()::text AS body FROM generate_series(1, 500000)")
+        region.command("backup", "create", "first")
+        connection.execute("INSERT INTO kept VALUES ('later')")
+        region.command("backup", "create", "second")
+        expected = connection.execute(checksum).fetchone()
+    region.command("backup", "delete", "first")
+    assert [(volume["snapshots"], volume["problems"]) for volume in verify(region)] == [(["second"], {})]
+    assert query(restore(region, "again", "--snapshot", "second"), checksum) == expected
+    monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "wrong")
+    assert "SignatureDoesNotMatch" in region.command("backup", "verify", check=False).stderr
+    region.down()
 
 
 @pytest.fixture
