@@ -91,11 +91,19 @@ extension SegmentMachine {
         return tail
     }
 
+    /// How many parts a report lists that lie beyond a hole and are known to be history. A segment collects millions
+    /// during a long copy, more than a message can hold.
+    ///
+    /// Leaving some out cannot shorten the log: at or below a reported VDL, a takeover waits for a missing part.
+    public static let reportedHistoryMax = 1 << 16
+
     /// What is on disk here. Cost: the parts above the floor.
     public func report() -> SegmentReport {
         let tail = tail
         let count = chain.partition { $0.header.end <= tail.lsn }
-        let headers = chain.suffix(from: count).filter(isDurable) + loose.filter(isDurable)
+        let history = loose.partitioningIndex { $0.header.end > knownVDL }
+        let beyond = loose.dropFirst(max(0, history - Self.reportedHistoryMax))
+        let headers = chain.suffix(from: count).filter(isDurable) + beyond.filter(isDurable)
         return SegmentReport(
             promised: promised, claimant: claimant, tenure: tenure, knownVDL: knownVDL, complete: tail.lsn, tail: tail,
             headers: headers.map(\.header), lost: lost.filter { $0.end > tail.lsn })

@@ -162,6 +162,7 @@ public struct SegmentReport: Hashable, Sendable {
     /// `previous` is the end of the group's last part at or below `complete`; `ends` are group 0's ends at `complete`.
     public var tail: Floor
     /// Headers of all parts on disk that end above `complete`, ascending, whether or not there are holes before them.
+    /// At or below `knownVDL`, some may be left out: see ``SegmentMachine/reportedHistoryMax``.
     public var headers: [BatchHeader]
     /// Headers of parts above `complete` that were on disk and cannot be read any more.
     public var lost: [BatchHeader]

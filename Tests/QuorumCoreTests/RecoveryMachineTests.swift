@@ -76,6 +76,26 @@ import VolumeModel
         #expect(third.groups[0].tenure.truncations.map(\.from) == [LSN(0), LSN(10), LSN(140)])
     }
 
+    @Test func `a report that leaves out old parts beyond a hole never shortens the log`() throws {
+        var (fleet, writer) = try begun()
+        let count = UInt64(SegmentMachine.reportedHistoryMax + 100)
+        fleet.write(10, by: &writer, reaching: sixNodes.dropFirst())
+        for number in 2...count { fleet.write(10 * number, by: &writer, reaching: sixNodes) }
+        let headers = fleet[sixNodes[0]].report().headers
+        #expect(headers.count == SegmentMachine.reportedHistoryMax + 1 && headers.last?.end == writer.vdl)
+
+        fleet.up = Set(sixNodes.prefix(4))
+        var damaged = fleet
+        #expect(fleet.takeOver(epoch: 2).volume?.vdl == LSN(10 * count))
+
+        // Of the nodes that are up, only the first has this part now.
+        var actions: [SegmentAction] = []
+        for index in 1...3 { damaged.segments[index].corrupted(end: LSN(20), into: &actions) }
+        #expect(damaged.takeOver(epoch: 2).volume == nil)
+        damaged.up = Set(sixNodes)
+        #expect(damaged.takeOver(epoch: 3).volume?.vdl == LSN(10 * count))
+    }
+
     @Test func `repeated takeovers without writes find the same end and start at higher LSNs`() throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
