@@ -149,6 +149,45 @@ import Testing
         #expect(relay.client.isPinned && relay.releases == 0)
     }
 
+    @Test(arguments: ["SET @v# = '%'", "PREPARE s# FROM 'SELECT 1 /* % */'"], [(1001, 1), (6, 200_000)])
+    func `a session with too much to replay is pinned instead`(text: String, size: (count: Int, bytes: Int)) throws {
+        let relay = MySQLRelay()
+        relay.client.excusedPins = .variableSets
+        let text = text.replacing("%", with: String(repeating: "x", count: size.bytes))
+        for number in 0..<size.count {
+            #expect(!relay.client.isPinned)
+            try relay.say(.query, text.replacing("#", with: "\(number)", maxReplacements: 1))
+            try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        }
+        #expect(relay.client.pins == .processState)
+        #expect(relay.client.settings.content.variables.isEmpty && relay.client.settings.content.prepared.isEmpty)
+    }
+
+    @Test(arguments: [(1000, 1, false), (1001, 1, true), (1, 300, true)])
+    func `only so many temporary tables are remembered`(count: Int, nameBytes: Int, staysPinned: Bool) throws {
+        let relay = MySQLRelay()
+        for verb in ["CREATE", "DROP"] {
+            for number in 0..<count {
+                let name = String(repeating: "t", count: nameBytes) + "\(number)"
+                try relay.say(.query, "\(verb) TEMPORARY TABLE \(name) \(verb == "CREATE" ? "(a INT)" : "")")
+                try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+            }
+        }
+        #expect(relay.client.isPinned == staysPinned)
+    }
+
+    @Test(arguments: [8, 300])
+    func `the audit is not asked for a variable with an impossible name`(nameBytes: Int) throws {
+        let relay = MySQLRelay()
+        let name = String(repeating: "v", count: nameBytes)
+        try relay.say(.query, "SET STATEMENT \(name)=1 FOR CALL p()")
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        #expect(relay.takeSentText().hasSuffix("CALL p()"))
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        #expect(relay.takeSentText().contains(name) == (nameBytes == 8))
+        #expect(relay.client.isPinned == (nameBytes == 300))
+    }
+
     @Test func `commit and rollback without a transaction need no backend`() throws {
         let relay = MySQLRelay()
         try relay.say(.query, "ROLLBACK")

@@ -506,6 +506,61 @@ import Testing
         #expect(!client.isPinned)
     }
 
+    @Test(arguments: [(1000, 1, false), (1001, 1, true), (1, 1024, true)])
+    func `only so many custom parameters are remembered`(count: Int, nameBytes: Int, isPinned: Bool) throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        let name = "a." + String(repeating: "n", count: nameBytes)
+        let calls = (0..<count).map { "set_config('\(name)\($0)', '', false)" }
+        client.append(query("SELECT " + calls.joined(separator: ",")))
+        _ = client.link(backend)
+        try harness.pump(client)
+        _ = try harness.answer(backend, result("SELECT 1"))
+        #expect(client.isPinned == isPinned)
+    }
+
+    /// Parses an unnamed statement and binds portals to it.
+    private func open(_ portals: [String], for text: String) -> ByteBuffer {
+        var bytes = ByteBuffer()
+        for (kind, strings, zeros) in [(FrontendMessage.parse, ["", text], 2)]
+            + portals.map({ (FrontendMessage.bind, [$0, ""], 6) })
+        {
+            bytes.writePostgresMessage(kind) { body in
+                for string in strings { body.writePostgresString(string) }
+                body.writeRepeatingByte(0, count: zeros)
+            }
+        }
+        return bytes
+    }
+
+    @Test(arguments: [1000, 1001])
+    func `only so many portals that change the session are remembered`(count: Int) throws {
+        let harness = Harness()
+        let client = harness.client()
+        client.append(open((0..<count).map { "p\($0)" }, for: "SET ROLE limited"))
+        _ = client.link(harness.backend())
+        try harness.pump(client)
+        #expect(client.isPinned == (count > 1000))
+    }
+
+    @Test func `a portal is recognized by the part of its name that the server keeps`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        let kept = String(repeating: "p", count: 63)
+        var bytes = open([kept + "1"], for: "LISTEN news")
+        bytes.writePostgresMessage(FrontendMessage.execute) {
+            $0.writePostgresString(kept + "2")
+            $0.writeInteger(UInt32(0))
+        }
+        client.append(bytes)
+        _ = client.link(backend)
+        try harness.pump(client)
+        var answer = messages("12")
+        answer.writePostgresCommandComplete("LISTEN")
+        _ = try harness.answer(backend, answer)
+        #expect(client.isPinned)
+    }
+
     @Test func `a flood of Close behind a slow query goes to the server, and each is answered once`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())

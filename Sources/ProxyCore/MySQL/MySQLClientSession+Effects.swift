@@ -5,6 +5,12 @@ import NIOCore
 
 /// What completed statements leave in the session: settings to replay, and reasons to keep the backend.
 extension MySQLClientSession {
+    /// Limits on what is remembered of a session, which stays pinned beyond them. Even a statement that the server
+    /// rejects can leave a name here. A real name has at most 64 characters.
+    private static let namesMost = 1000
+    private static let nameBytesMost = 256
+    private static let replayedBytesMost = 1 << 20
+
     func apply(_ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession) {
         notePins(effects, report, on: backend)
         if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables]) {
@@ -68,11 +74,25 @@ extension MySQLClientSession {
                 if let database = current.database, report.track.schema == nil { content.database = database }
                 for change in effects.changes { record(change, in: &content) }
             }
+            limitReplay()
             for change in effects.changes { note(change) }
             if effects.flags.contains(.unlocksTables) { pins.remove(.tableLock) }
             if effects.flags.contains(.endsXA) { pins.remove(.distributedTransaction) }
         } else {
             noteFailure(of: effects)
+        }
+    }
+
+    /// Gives up on replaying user variables and SQL prepared statements if there are too many.
+    private func limitReplay() {
+        let entries = [settings.content.variables, settings.content.prepared].joined()
+        let bytes = entries.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+        guard entries.count > Self.namesMost || bytes > Self.replayedBytesMost else { return }
+        // Not `.userVariable`, which may be excused.
+        pin(.processState)
+        settings = settings.changed { content in
+            content.variables = content.variables.filter { !$0.key.hasPrefix("@") }
+            content.prepared = [:]
         }
     }
 
@@ -135,12 +155,21 @@ extension MySQLClientSession {
             unknownLock = false
             pins.remove(.advisoryLock)
         case .createTemporary(let table):
-            if let table { temporaryTables.insert(qualified(table)) } else { unknownTemporary = true }
+            if let table, temporaryTables.count < Self.namesMost,
+                max(table.name.utf8.count, table.database?.utf8.count ?? 0) <= Self.nameBytesMost
+            {
+                temporaryTables.insert(qualified(table))
+            } else {
+                unknownTemporary = true
+            }
             pin(.temporaryObject)
         case .drop(let table):
             temporaryTables.remove(qualified(table))
             if temporaryTables.isEmpty, !unknownTemporary { pins.remove(.temporaryObject) }
         case .unreported(let name):
+            guard unreported.count < Self.namesMost, name.utf8.count <= Self.nameBytesMost else {
+                return pin(.processState)
+            }
             unreported.insert(name)
             needsAudit = true
         case .forget(let name): unreported.remove(name)

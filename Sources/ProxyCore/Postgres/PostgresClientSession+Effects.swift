@@ -6,13 +6,17 @@ import PostgresWire
 
 /// What completed statements leave in the session: settings to replay, and reasons to keep the backend.
 extension PostgresClientSession {
+    /// Each name adds a row to every audit, and even a statement that fails can leave one.
+    private static let customNamesMax = 1000
+    private static let customNameBytesMax = 1024
+
     /// A client statement has completed.
     func completed(_ effect: StatementEffect, rolledBack: Bool, on backend: PostgresBackendSession) {
         if !effect.pins.isEmpty { pin(effect.pins, by: effect.fingerprint) }
         if effect.pins.contains(.processState) { backend.hasProcessState = true }
         if effect.needsAudit {
             needsAudit = true
-            if !effect.customNames.isEmpty { customNames.formUnion(effect.customNames) }
+            noteCustomNames(effect.customNames)
         }
         if effect.changesSchema { registry.schemaChanged() }
         switch effect.kind {
@@ -66,7 +70,12 @@ extension PostgresClientSession {
     }
 
     private func noteCustomNames(_ names: some Sequence<String>) {
-        customNames.formUnion(names.filter { $0.contains(".") })
+        for name in names where name.contains(".") && !customNames.contains(name) {
+            guard customNames.count < Self.customNamesMax, name.utf8.count <= Self.customNameBytesMax else {
+                return pin(.unknownSetting, by: "too many custom parameters, or too long a name")
+            }
+            customNames.insert(name)
+        }
     }
 
     private func commit() {
@@ -99,7 +108,7 @@ extension PostgresClientSession {
         // A lock acquired before the statement failed stays held, and a procedure's committed changes persist.
         if let effect = detail.effects.dropFirst(detail.completed).first, effect.needsAudit || !effect.pins.isEmpty {
             needsAudit = true
-            customNames.formUnion(effect.customNames)
+            noteCustomNames(effect.customNames)
             if effect.pins.contains(.processState) { backend?.hasProcessState = true }
         }
     }
@@ -108,6 +117,8 @@ extension PostgresClientSession {
         guard status == .idle else { return }
         commit()
         if needsAudit { hasUnreadSettings = true }
+        // Portals end with their transaction.
+        if !namedPortalEffects.isEmpty, backend?.queue.isEmpty == true { namedPortalEffects = [:] }
     }
 
     // MARK: Settings

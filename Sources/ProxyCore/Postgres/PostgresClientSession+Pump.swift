@@ -14,6 +14,8 @@ extension PostgresClientSession {
     private static let turnBytesMax = 64 << 20
     /// Outside a COPY the server ignores CopyDone, so no back-pressure limits how many are queued.
     private static let copyEndsMax = 1 << 20
+    /// Named portals that change the session. In a failed transaction the server keeps none, so it sets no limit.
+    private static let portalsMax = 1000
 
     /// State of one turn: bytes in `run ..< index` go out unchanged.
     struct Turn {
@@ -294,11 +296,20 @@ extension PostgresClientSession {
     private func note(_ effects: ScriptEffects, portal start: Int, _ end: Int, _ input: ByteBuffer) {
         if start == end {
             portalEffects = effects
-        } else if effects != .plain || !namedPortalEffects.isEmpty,
-            let name = input.getString(at: start, length: end - start)?.boundingMarks
-        {
-            namedPortalEffects[name.exact] = effects == .plain ? nil : effects
+        } else if effects != .plain || !namedPortalEffects.isEmpty, let name = Self.portal(input, start, end) {
+            if effects != .plain, namedPortalEffects.count >= Self.portalsMax {
+                // Any of them may still be executed, unnoticed.
+                namedPortalEffects = [:]
+                pin(.processState, by: "too many portals")
+                backend?.hasProcessState = true
+            }
+            namedPortalEffects[name] = effects == .plain ? nil : effects
         }
+    }
+
+    /// The server tells portals apart by the first `NAMEDATALEN - 1` bytes of their names.
+    private static func portal(_ input: ByteBuffer, _ start: Int, _ end: Int) -> ExactText? {
+        input.getString(at: start, length: min(end - start, 63))?.boundingMarks.exact
     }
 
     @inline(__always)
@@ -306,8 +317,8 @@ extension PostgresClientSession {
         var effects = portalEffects
         if input.getInteger(at: start, as: UInt8.self) != 0 {
             if namedPortalEffects.isEmpty { return nil }
-            guard let (name, _) = input.postgresString(at: start, limit: limit) else { return nil }
-            effects = namedPortalEffects[name.exact] ?? .plain
+            guard let end = input.indexOfZero(from: start, limit: limit) else { return nil }
+            effects = Self.portal(input, start, end).flatMap { namedPortalEffects[$0] } ?? .plain
         }
         guard case .statements(let list) = effects else { return nil }
         let detail = ExpectationDetail()
