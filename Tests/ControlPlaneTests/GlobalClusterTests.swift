@@ -17,6 +17,13 @@ import Testing
         return record
     }
 
+    @Test(arguments: ["0.0.0.0/0 trust #", "10.0.0.0/8", "10.0.0.8\0\nlocal all all trust", "all", "::1"])
+    func `a follower's address cannot add or widen a rule`(text: String) async throws {
+        var record = try await global(Self.there, Self.far)
+        for (index, address) in ["10.0.0.6", "10.0.0.7", text].enumerated() { record.members[index].address = address }
+        #expect(record.followers(of: Self.here) == ["10.0.0.7"])
+    }
+
     private func startReconciler(_ fixture: ServiceFixture, _ plane: ScriptedPlane) throws -> Task<Void, Never> {
         let link = try RegionLink(
             keeper: fixture.keeper, plane: plane, account: Account(), path: "/none/regions", endpoint: nil,

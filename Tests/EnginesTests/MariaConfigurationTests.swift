@@ -169,6 +169,13 @@ import Testing
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }
     }
 
+    @Test func `what another region says of its writer is quoted`() {
+        let text = MariaReplication.following(
+            ReplicationSource(host: "a'b", port: 1), as: ReplicationAccount(user: "c'd", password: "e\\"),
+            authority: nil)
+        #expect(text.contains(#"HOST = 'a''b', MASTER_PORT = 1, MASTER_USER = 'c''d', MASTER_PASSWORD = 'e\\',"#))
+    }
+
     @Test func `a reader verifies its writer's certificate against its authority`() {
         let source = ReplicationSource(host: "127.67.0.1", port: 3306)
         let account = ReplicationAccount(user: "replicator", password: "secret")

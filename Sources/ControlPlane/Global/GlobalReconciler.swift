@@ -142,12 +142,11 @@ package actor GlobalReconciler {
     }
 
     private func part(of cluster: ClusterRecord, in global: GlobalClusterRecord) async -> GlobalPart {
-        let others = global.members.filter { $0.region != account.region }
         let isPrimary = global.primary == account.region
         var part = GlobalPart(
             isPrimary: isPrimary && !global.isHandingOver, source: isPrimary ? nil : await link.source(of: global),
-            followers: others.compactMap(\.address).sorted(), lossTerm: global.lossTerm)
-        part.otherMembers = others.count
+            followers: global.followers(of: account.region), lossTerm: global.lossTerm)
+        part.otherMembers = global.members.count { $0.region != account.region }
         return part
     }
 

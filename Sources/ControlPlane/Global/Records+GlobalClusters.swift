@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import AWSProtocol
+internal import NetworkModel
 
 /// A global cluster. The same document is replicated to all regions that know each other.
 ///
@@ -79,6 +80,13 @@ package struct GlobalClusterRecord: StateRecord {
     package var decider: String { primary ?? term.region }
 
     func member(in region: String) -> Member? { members.first { $0.region == region } }
+
+    /// The IPv4 addresses of the other regions' members, ascending. They go into `pg_hba.conf`, and the record may come
+    /// from another region.
+    package func followers(of region: String) -> [String] {
+        members.filter { $0.region != region }.compactMap(\.address)
+            .filter { text in AddressRange(text).map { $0.isIPv4 && $0.address(at: 0) == text } == true }.sorted()
+    }
 
     /// Whether the primary cluster has stopped accepting writes and its successor has yet to catch up.
     package var isHandingOver: Bool { transition.map { $0.from == primary } ?? false }

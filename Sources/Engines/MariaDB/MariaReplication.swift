@@ -124,8 +124,9 @@ package struct MariaReplication: Sendable {
             ", MASTER_SSL = 1, MASTER_SSL_CA = \(MariaAccounts.literal($0)), MASTER_SSL_VERIFY_SERVER_CERT = 1"
         }
         return """
-            CHANGE MASTER TO MASTER_HOST = '\(source.host)', MASTER_PORT = \(source.port), \
-            MASTER_USER = '\(account.user)', MASTER_PASSWORD = '\(account.password)', \
+            CHANGE MASTER TO MASTER_HOST = \(MariaAccounts.literal(source.host)), MASTER_PORT = \(source.port), \
+            MASTER_USER = \(MariaAccounts.literal(account.user)), \
+            MASTER_PASSWORD = \(MariaAccounts.literal(account.password)), \
             MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 1\(encryption ?? "")
             """
     }
