@@ -10,6 +10,7 @@ internal import VolumeModel
 extension Supervisor {
     func watchCreation() {
         var retries = RetrySchedule()
+        var replaced: [String: ContinuousClock.Instant] = [:]
         while !isEnding {
             var isAwaited = false
             do {
@@ -17,6 +18,7 @@ extension Supervisor {
                     retell(cluster, &retries)
                     guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status else { return }
                     guard cluster.state != .available else {
+                        replaced[cluster.id] = nil
                         if writer.phase == .available { try noteMajorVersion(of: cluster) }
                         return try writer.incompleteVolume.map { try repeatCopy(of: cluster, after: $0) } ?? ()
                     }
@@ -25,7 +27,7 @@ extension Supervisor {
                     if writer.created, writer.volume == "\(cluster.volume)" {
                         try commandLock.withLock { _ in try noteCreation(of: cluster) }
                     } else if let volume = writer.incompleteVolume {
-                        try repeatCreation(of: cluster, after: volume)
+                        try repeatCreation(of: cluster, after: volume, &replaced[cluster.id])
                     } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
                         rollBackUpgrade(of: cluster, because: reason)
                     }
@@ -60,8 +62,16 @@ extension Supervisor {
     }
 
     /// Gives a cluster a fresh volume in place of one that is neither empty nor filled.
-    private func repeatCreation(of cluster: ClusterRecord, after volume: String) throws {
+    ///
+    /// - Parameter replaced: when it last got one
+    private func repeatCreation(
+        of cluster: ClusterRecord, after volume: String, _ replaced: inout ContinuousClock.Instant?
+    ) throws {
         if "\(cluster.volume)" == volume {
+            // Removed volumes pile up while a zone is down. Each of them delays the next, beyond the first few.
+            let pause = Duration.seconds(10 * max(0, try setup.metadata.removedVolumes().count - 3))
+            if let replaced, .now < replaced + pause { return }
+            replaced = .now
             logger.notice("restarting cluster creation on a new volume", metadata: ["cluster": "\(cluster.id)"])
             try setup.replaceIncompleteVolume(of: cluster.id)
             try setup.saveRoles()
