@@ -152,6 +152,11 @@ import Testing
         #expect(throws: Succession.Refusal.knowsMore) { try b.grant(forced, knowing: Knowledge(term: 1, revision: 8)) }
         try b.grant(forced, knowing: Knowledge.none)
         #expect(b.term == term)
+        // The check that follows each promise, also a repeated one.
+        try Succession.checkLosesNothing(forced, knowing: Knowledge.none)
+        #expect(throws: Succession.Refusal.knowsNothing) {
+            try Succession.checkLosesNothing(Self.claim(term), knowing: Knowledge.none)
+        }
     }
 
     @Test func `a host that slept through a restart of the region does not take it for shut down`() throws {

@@ -67,7 +67,7 @@ extension HostAgent {
         let own = knowledge()
         try promise { try $0.grant(claim, knowing: own) }
         // A copy may have been acknowledged just before the promise.
-        if knowledge() > claim.knowledge { throw Succession.Refusal.knowsMore }
+        try Succession.checkLosesNothing(claim, knowing: knowledge())
         logger.notice("this host follows a new supervisor", metadata: ["address": "\(claim.term.holder)"])
     }
 

@@ -99,11 +99,17 @@ package struct Succession: Sendable {
         // This machine may have been off when the region was started again.
         let isShutDown = heartbeat.isLast && claim.start ?? .none <= heartbeat.start ?? .none
         guard claim.isManual || !isShutDown else { throw Refusal.regionIsShutDown }
+        try Self.checkLosesNothing(claim, knowing: own)
+        try follow(claim.term)
+        waited = -Self.graceMilliseconds
+    }
+
+    /// - Parameter own: as for `grant`; `none` also if the copy cannot be read
+    /// - Throws: a `Refusal`, if this host may have acknowledged metadata that the claimant lacks
+    package static func checkLosesNothing(_ claim: Claim, knowing own: Knowledge) throws {
         // A wiped machine has forgotten the changes that only it and the supervisor had.
         guard claim.allowsDataLoss || own != Knowledge.none else { throw Refusal.knowsNothing }
         guard own <= claim.knowledge else { throw Refusal.knowsMore }
-        try follow(claim.term)
-        waited = -Self.graceMilliseconds
     }
 
     /// Advances the time during which this host could have heard from a supervisor.
