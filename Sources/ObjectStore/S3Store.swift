@@ -31,7 +31,8 @@ struct S3Store: ObjectStore {
         configuration.connectionPool.retryConnectionEstablishment = false
         // Amazon S3 speaks nothing else, and HTTP/2 is compiled without optimization.
         configuration.httpVersion = .http1Only
-        return HTTPClient(configuration: configuration)
+        // With a connection on another event loop, an upload would queue its pieces there without back-pressure.
+        return HTTPClient(eventLoopGroup: HTTPClient.defaultEventLoopGroup.next(), configuration: configuration)
     }()
 
     private let bucket: S3Bucket
@@ -280,8 +281,7 @@ private final class UploadFile: Sendable {
         let written = writer.write(.byteBuffer(piece))
         // If the file ends early, the request fails on the content length mismatch.
         guard end < length, piece.readableBytes > 0 else { return written }
-        // A write succeeds at once until the connection asks for a pause. If the connection belongs to another event
-        // loop, that request waits in this loop's queue, so the next piece must queue behind it.
+        // A write succeeds at once while the socket has room. Recursion would then fill the stack and hold the loop.
         return written.flatMapWithEventLoop { _, loop in loop.flatSubmit { self.send(to: writer, from: end) } }
     }
 }

@@ -62,7 +62,7 @@ import Testing
         let store = try openObjectStore(
             "s3://bucket?endpoint=http://127.0.0.1:\(try #require(server.localAddress?.port))",
             environment: ["BOREALIS_S3_ACCESS_KEY_ID": "key", "BOREALIS_S3_SECRET_ACCESS_KEY": "secret"])
-        // Requests take turns among the event loops, so some reuse a connection that belongs to another loop.
+        // A connection is reused, and by default it may belong to another event loop than the request.
         for _ in 0..<3 { try store.put("layer", file: path) }
     }
 }
