@@ -173,7 +173,7 @@ let package = Package(
             name: "borealis",
             dependencies: [
                 "Region", "Proxy", "ControlPlane", "Endpoints", "Engines", "StorageNode", "Keyring", "NetworkModel",
-                "VolumeModel", "Files", "Threads", arguments, logging, metrics,
+                "VolumeModel", "Files", "Threads", arguments, logging, metrics, nioCore,
             ],
             swiftSettings: management,
             // Code can be mapped on huge pages only if its address and its offset in the file are aligned alike.

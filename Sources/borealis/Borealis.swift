@@ -4,6 +4,7 @@ internal import ArgumentParser
 internal import Files
 internal import Foundation
 internal import Glibc
+internal import NIOCore
 internal import Region
 
 /// The single executable: every process of a deployment runs one of its subcommands.
@@ -60,6 +61,9 @@ enum Program {
         close(file)
     }
 
+    /// NIO's default is one for each core. On a large machine, that would exceed the thread limit that a region accepts.
+    private static let httpThreads = 2
+
     static func main() {
         openStandardStreams()
         // If this is inherited as ignored, Linux reaps children by itself and their exit codes are lost.
@@ -67,6 +71,7 @@ enum Program {
         nameProcess()
         changeLimit(RLIMIT_NOFILE, to: filesMax)
         changeLimit(RLIMIT_CORE, to: noCoreDump)
+        NIOSingletons.groupLoopCountSuggestion = httpThreads
         do {
             var command = try Borealis.parseAsRoot()
             try command.run()
