@@ -194,6 +194,7 @@ static int symlink_any(const char *target, int dir, const char *path) {
     if (bx_place_exactly(dir, path, &place) != 0) return -1;
     if (place.where == BX_OUTSIDE) return bx_real.symlinkat(target, dir, path);
     if (place.where == BX_LOCAL) {
+        if (strcmp(target, "/dev/null") == 0) return bx_real.symlinkat(target, dir, path); // It holds no data.
         bx_complain("%s is a local name and cannot be a symbolic link: access through it would bypass the volume", path);
         errno = EPERM;
         return -1;

@@ -468,6 +468,9 @@ int main(int count, char **arguments) {
     FAILS(symlink("/etc/passwd", "escape") < 0, EPERM);
     FAILS(symlink("../../x", "d/escape") < 0, EPERM);
     FAILS(symlink("kept", "link.tmp") < 0, EPERM);
+    MUST(symlink("/dev/null", "link.tmp") == 0);
+    FAILS(rename("link.tmp", "escape") < 0, EXDEV);
+    MUST(unlink("link.tmp") == 0);
     FAILS(creat("caf\xe9", 0600) < 0, EILSEQ);
     FAILS(rename("d", "caf\xe9") < 0, EILSEQ);
     MUST(symlink("../x", "d/inside") == 0 && symlink("kept", "alias") == 0);

@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import subprocess
 
 import psycopg
@@ -126,8 +127,15 @@ def test_pg_ctl_cannot_restart_the_server_without_the_shim(region):
     """Its commits would never reach the volume."""
     engine, owner = region.writer_pid(), pgdata(region).stat()
     program = pathlib.Path(os.readlink(f"/proc/{engine}/exe")).with_name("pg_ctl")
-    result = subprocess.run(
-        [program, "restart", "-D", pgdata(region), "-l", "/dev/null", "-t", "10"], user=owner.st_uid, group=owner.st_gid,
-        cwd="/", capture_output=True, text=True)
-    assert result.returncode != 0 and "postmaster.opts" in result.stderr, result
+
+    def refusal():
+        result = subprocess.run(
+            [program, "restart", "-D", pgdata(region), "-l", "/dev/null", "-t", "10"], user=owner.st_uid,
+            group=owner.st_gid, cwd="/", capture_output=True, text=True)
+        assert result.returncode != 0, result
+        return result.stderr
+    # The region may have started the next server before pg_ctl sees that this one has stopped.
+    assert re.search("postmaster.opts|does not shut down", refusal())
     region.wait_engine(other_than=engine)
+    region.down()
+    assert "postmaster.opts" in refusal()
