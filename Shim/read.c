@@ -11,6 +11,7 @@
         const uint32_t before = bx_evictions(file);                                \
         if (!(before & 1)) {                                                       \
             n = bx_make_present(fd, file, at, size, false) == 0 ? call : -1;       \
+            __atomic_thread_fence(__ATOMIC_ACQUIRE);                               \
             if (n < 0 || bx_evictions(file) == before) break;                      \
         }                                                                          \
         struct bx_lock_set set;                                                    \

@@ -28,7 +28,8 @@
 // Initial-exec is safe because a preloaded library is loaded at start-up, and it spares a call for each access.
 #define BX_THREAD __thread __attribute__((tls_model("initial-exec")))
 
-#define bx_load(p) __atomic_load_n((p), __ATOMIC_ACQUIRE)
+// Not just acquire: on ARM, such a load may pass the update that announces a waiter or a pin.
+#define bx_load(p) __atomic_load_n((p), __ATOMIC_SEQ_CST)
 #define bx_store(p, v) __atomic_store_n((p), (v), __ATOMIC_RELEASE)
 #define bx_count(field, n) __atomic_fetch_add(&bx.ring->field, (n), __ATOMIC_RELAXED)
 

@@ -20,6 +20,12 @@ static uint32_t table_crc(uint32_t c, const uint8_t *p, size_t n) {
     return c;
 }
 
+static inline uint64_t word(const uint8_t *p) {
+    uint64_t v;
+    memcpy(&v, p, 8);
+    return v;
+}
+
 #if defined(__x86_64__)
 #include <immintrin.h>
 
@@ -31,12 +37,6 @@ static uint32_t table_crc(uint32_t c, const uint8_t *p, size_t n) {
 // x^(8n - 33) modulo the polynomial, reflected, for n of one lane and of two.
 #define ONE_LANE 0xe417f38au
 #define TWO_LANES 0x3f70cc6fu
-
-static uint64_t word(const uint8_t *p) {
-    uint64_t v;
-    memcpy(&v, p, 8);
-    return v;
-}
 
 // The register after n more bytes of zeros. The product and its reduction supply the missing x^33.
 HARDWARE static uint64_t skip(uint64_t c, uint32_t lanes) {
@@ -61,6 +61,15 @@ HARDWARE static uint32_t hardware_crc(uint32_t c, const uint8_t *p, size_t n) {
     return c;
 }
 static int has_hardware(void) { return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"); }
+#elif defined(__AARCH64EL__)
+#include <sys/auxv.h>
+
+__attribute__((target("crc"))) static uint32_t hardware_crc(uint32_t c, const uint8_t *p, size_t n) {
+    for (; n >= 8; n -= 8, p += 8) c = __builtin_arm_crc32cd(c, word(p));
+    while (n--) c = __builtin_arm_crc32cb(c, *p++);
+    return c;
+}
+static int has_hardware(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
 #else
 static uint32_t hardware_crc(uint32_t c, const uint8_t *p, size_t n) { return table_crc(c, p, n); }
 static int has_hardware(void) { return 0; }

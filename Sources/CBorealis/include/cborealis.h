@@ -21,9 +21,9 @@ uint32_t bx_crc32c(uint32_t crc, const void *data, size_t length);
 size_t bx_gzip(const void *data, size_t length, void *out, size_t room);
 size_t bx_gunzip(const void *data, size_t length, void *out, size_t room);
 
-/* Atomics on shared memory. */
-static inline uint32_t bx_load32(const uint32_t *p) { return __atomic_load_n(p, __ATOMIC_ACQUIRE); }
-static inline uint64_t bx_load64(const uint64_t *p) { return __atomic_load_n(p, __ATOMIC_ACQUIRE); }
+/* Atomics on shared memory. A load never passes an earlier read-modify-write, as an acquiring one may on ARM. */
+static inline uint32_t bx_load32(const uint32_t *p) { return __atomic_load_n(p, __ATOMIC_SEQ_CST); }
+static inline uint64_t bx_load64(const uint64_t *p) { return __atomic_load_n(p, __ATOMIC_SEQ_CST); }
 static inline void bx_store32(uint32_t *p, uint32_t v) { __atomic_store_n(p, v, __ATOMIC_RELEASE); }
 static inline void bx_store64(uint64_t *p, uint64_t v) { __atomic_store_n(p, v, __ATOMIC_RELEASE); }
 static inline uint32_t bx_exchange32(uint32_t *p, uint32_t v) { return __atomic_exchange_n(p, v, __ATOMIC_SEQ_CST); }

@@ -164,7 +164,7 @@ import VolumeDriver
     @Test func `a cache is rebuilt whatever the engine has left in it`() throws {
         try withFiles { driver, root, _ in
             var place = open(root, O_RDONLY)
-            close(openat(place, [-1, 0] as [CChar], O_CREAT | O_WRONLY, 0o600))
+            close(openat(place, [~0, 0] as [CChar], O_CREAT | O_WRONLY, 0o600))
             // A link to the cache's parent, below a path that no system call takes.
             let name = String(repeating: "d", count: 200)
             for _ in 0..<100 {
