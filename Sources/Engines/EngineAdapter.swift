@@ -132,7 +132,8 @@ extension EngineAdapter {
     func launch(
         _ path: String, _ arguments: [String], on mount: EngineMount, variables: [String: String?], output: String
     ) -> Launch {
-        let common = ["LANG": "C.UTF-8", "HOME": settings.directory, "TZ": getenv("TZ").map { String(cString: $0) }]
+        // As in Aurora. Otherwise MariaDB's NOW() would depend on the machine, and on the shell that started it.
+        let common: [String: String?] = ["LANG": "C.UTF-8", "HOME": settings.directory, "TZ": "UTC"]
         let added = common.merging(variables) { $1 }.compactMapValues(\.self)
         var launch = Launch(path: path, arguments: arguments, environment: mount.environment.merging(added) { $1 })
         launch.directory = settings.directory

@@ -162,6 +162,7 @@ import Testing
         #expect(events[1]["commandText"] as? String == #"insert into t values (1,\'a, b\')"#)
         #expect(events[1]["errorMessage"] as? String == "error 1062" && events[1]["exitCode"] as? String == "1062")
         #expect(events[4]["commandText"] as? String == "what nobody understands")
+        #expect(events.allSatisfy { $0["logTime"] as? String == "2026-12-20 14:03:00+00" })
     }
 
     // MARK: - Spooling

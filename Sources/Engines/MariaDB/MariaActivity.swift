@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ClientText
-internal import Glibc
 
 /// Parses MariaDB's client activity from the file of the `server_audit` plugin.
 ///
@@ -21,8 +20,8 @@ struct MariaActivity: ActivityReader {
     let replicationUser: String?
     let server: ActivityServer
     let waitingBytes = 0
-    /// The last timestamp parsed, in the file's format and in the events' format.
-    private var moment = (local: "", utc: "")
+    /// For a record whose own time cannot be read.
+    private var latestTime = ""
 
     init(host: String, version: String, replicationUser: String?) {
         self.replicationUser = replicationUser
@@ -39,12 +38,13 @@ struct MariaActivity: ActivityReader {
         guard fields.count == 9, Int(fields[4]) != nil, let comma = fields[8].lastIndex(of: ",") else {
             // Names may contain commas and line breaks. Emit the raw record rather than nothing.
             event.text = String(decoding: record, as: UTF8.self)
-            event.time = moment.utc
+            event.time = latestTime
             return text.add(event, of: server)
         }
         let code = String(fields[8][fields[8].index(after: comma)...])
         guard !isOwn(user: fields[2], host: fields[3], code: code) else { return }
-        event.time = utc(fields[0])
+        latestTime = Self.time(fields[0]) ?? latestTime
+        event.time = latestTime
         (event.user, event.host, event.session) = (fields[2], fields[3], fields[4])
         event.statement = Int(fields[5]) ?? 0
         (event.command, event.database) = (fields[6], fields[7])
@@ -64,22 +64,9 @@ struct MariaActivity: ActivityReader {
             || host == "localhost" && [MariaAccounts.watcher, MariaReplication.link].contains(user)
     }
 
-    /// The file uses the server's time zone, which is also this process's.
-    private mutating func utc(_ local: String) -> String {
-        guard local != moment.local else { return moment.utc }
-        let numbers = local.split(whereSeparator: { " :".contains($0) }).compactMap { Int32($0) }
-        guard numbers.count == 4 else { return moment.utc }
-        var parts = tm()
-        (parts.tm_year, parts.tm_mon) = (numbers[0] / 10_000 - 1900, numbers[0] / 100 % 100 - 1)
-        (parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec) = (
-            numbers[0] % 100, numbers[1], numbers[2], numbers[3]
-        )
-        parts.tm_isdst = -1
-        var seconds = mktime(&parts)
-        gmtime_r(&seconds, &parts)
-        var buffer = [CChar](repeating: 0, count: 32)
-        let count = strftime(&buffer, buffer.count, "%Y-%m-%d %H:%M:%S+00", &parts)
-        moment = (local, String(decoding: buffer.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self))
-        return moment.utc
+    /// Converts `20261220 14:03:00`, which is in UTC like everything in an engine. Nil for any other form.
+    private static func time(_ text: String) -> String? {
+        guard text.utf8.count == 17, text.utf8.allSatisfy("0123456789 :".utf8.contains) else { return nil }
+        return "\(text.prefix(4))-\(text.dropFirst(4).prefix(2))-\(text.dropFirst(6))+00"
     }
 }

@@ -40,7 +40,7 @@ ALLOWED = [
 @pytest.fixture(scope="module")
 def region(make_maria):
     region = make_maria()
-    region.up("--set", "log_bin=on", "--set", "time_zone=Europe/Berlin")
+    region.up("--set", "log_bin=on", "--set", "time_zone=Europe/Berlin", environment={"TZ": "Asia/Kolkata"})
     with region.connect() as connection:
         connection.execute("CREATE DATABASE shop")
         connection.execute("CREATE TABLE shop.item (n INT PRIMARY KEY) ENGINE=InnoDB")
@@ -89,6 +89,11 @@ def test_the_administrator_does_an_administrators_work(region):
 @pytest.mark.parametrize("options", ["--lock-tables", "--single-transaction --master-data --routines --events"])
 def test_the_administrator_can_dump_everything(region, options):
     assert b"CREATE TABLE `item`" in as_administrator(region, "mysqldump", "--all-databases", *options.split())
+
+
+def test_the_engine_ignores_the_time_zone_of_the_shell(region):
+    with region.connect() as connection:
+        assert connection.value("SELECT CONVERT_TZ('2020-07-01 12:00', 'SYSTEM', '+00:00')") == "2020-07-01 12:00:00"
 
 
 @pytest.mark.long
