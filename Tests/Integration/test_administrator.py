@@ -19,6 +19,7 @@ def region(make_region):
         for statement in [
             "CREATE TABLE kept AS SELECT 1 AS n", "ALTER SYSTEM SET port = 1", "ALTER SYSTEM SET hot_standby = off",
             "ALTER SYSTEM SET primary_conninfo = 'host=/nowhere'", "ALTER SYSTEM SET primary_slot_name = absent",
+            "ALTER SYSTEM SET recovery_target_time = '2020-01-01 00:00+00'",
             "ALTER SYSTEM SET max_worker_processes = 4", "ALTER ROLE postgres SET default_transaction_isolation = serializable",
         ]:
             connection.execute(statement)
@@ -179,3 +180,16 @@ def test_a_setting_that_prevents_startup_is_reverted(region):
     region.up("--set", "borealis.reset_alter_system=on")
     with region.connect() as connection:
         assert connection.execute("SHOW shared_preload_libraries").fetchone() == ("",)
+
+
+@pytest.mark.long
+def test_a_prepared_change_of_the_master_user_does_not_block_a_clone(make_region):
+    region = make_region(arguments=["--no-api", "--set", "max_prepared_transactions=1"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("BEGIN; ALTER ROLE postgres CONNECTION LIMIT 50; PREPARE TRANSACTION 'limit'")
+    url = json.loads(region.command("clone", "copy", "--timeout", 60, "--json").stdout)["url"]
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute("COMMIT PREPARED 'limit'")
+        assert connection.execute("SELECT rolconnlimit FROM pg_roles WHERE rolname = user").fetchone() == (50,)
+    region.down()

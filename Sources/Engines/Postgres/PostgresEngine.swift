@@ -206,13 +206,21 @@ package struct PostgresEngine: EngineAdapter {
         let isMissing = "NOT EXISTS (SELECT FROM pg_roles WHERE rolname = \(PostgresLink.literal(settings.superuser)))"
         let making = "BEGIN IF \(isMissing) THEN CREATE ROLE \(name); END IF; END"
         let verifier = PostgresLink.literal(Self.passwordVerifier(of: settings.password))
+        // A prepared transaction that has changed the role holds its lock until a client can connect and end it.
+        let enabling = """
+            BEGIN IF EXISTS (SELECT FROM pg_authid a JOIN pg_prepared_xacts p ON p.transaction = a.xmax \
+            WHERE rolname = \(PostgresLink.literal(settings.superuser))) \
+            THEN RAISE WARNING 'the master user is left unchanged, because a prepared transaction locks it'; \
+            ELSE ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'; END IF; END
+            """
         // The id keeps the name unique in a copy of a copy.
         let disabled = "pg_catalog.format('disabled_%s_%s', roident, roname)"
         try writeOwn(
             """
             SET default_transaction_read_only = off
+            SET lock_timeout = '1s'
             DO \(PostgresLink.literal(making))
-            ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'
+            DO \(PostgresLink.literal(enabling))
             UPDATE pg_catalog.pg_subscription SET subenabled = false
             UPDATE pg_catalog.pg_replication_origin SET roname = \(disabled) WHERE roname ~ '^pgl_'
 
@@ -300,7 +308,7 @@ package struct PostgresEngine: EngineAdapter {
     /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
     /// therefore starts if pg_control cannot be read. Any other server reports that itself.
     ///
-    /// A standby's source is the region's choice, whatever ALTER SYSTEM says.
+    /// A standby's source and the end of its recovery are the region's choice, whatever ALTER SYSTEM says.
     ///
     /// The server's command line is not recorded. `pg_ctl restart` would run it without the shim, at the instance's
     /// address, and its commits would never reach the volume.
@@ -333,8 +341,9 @@ package struct PostgresEngine: EngineAdapter {
                     set -- "$@" -c "$name=$last"
             fi
         done
-        if [ -e "$0/standby.signal" ] && grep -qs '^primary_' "$0/postgresql.auto.conf"; then
-            sed -i '/^primary_/d' "$0/postgresql.auto.conf"
+        ours='^(primary_|recovery_target|promote_trigger_file)'
+        if [ -e "$0/standby.signal" ] && grep -Eqs "$ours" "$0/postgresql.auto.conf"; then
+            sed -Ei "/$ours/d" "$0/postgresql.auto.conf"
         fi
         [ -z "$statements" ] || exec "$@" template0 <"$statements"
         exec "$@"
