@@ -187,6 +187,28 @@ def test_a_clone_whose_instance_name_is_taken_is_not_created(region):
         region.command("instance", "remove", "taken-1")
 
 
+def test_a_clone_whose_name_is_too_long_for_its_sockets_is_not_created(region):
+    name = "x" * 61
+    with pytest.raises(Failed, match="characters shorter"):
+        clone(region, name)
+    assert name not in [cluster["id"] for cluster in region.status()["clusters"]]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command", [["clone"], ["backup", "create"], ["instance", "add"]], ids=lambda words: words[0])
+def test_only_one_of_two_concurrent_commands_gets_a_name(make_region, command):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("clone", "other")
+    # Two requests for the same snapshot are one. Two for the same instance may differ in their options.
+    sources = ["demo", "demo" if "instance" in command else "other"]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        results = list(pool.map(lambda source: region.command(*command, "same", "--cluster", source, check=False), sources))
+    [refusal] = [result.stderr for result in results if result.returncode != 0]
+    assert "choose another name" in refusal
+    region.down()
+
+
 def test_invalid_backtrack_times_are_refused(region):
     for arguments, says in [
         (["--to", "2999-01-01T00:00:00Z"], "in the future"), (["--to", "2020-01-01T00:00:00Z"], "choose another time after"),

@@ -57,6 +57,10 @@ def test_status_has_the_promised_shape(region):
         assert isinstance(process["role"], str) and is_alive(process["pid"])
 
 
+def test_the_shim_refuses_nothing_at_an_ordinary_start(region):
+    assert "borealis shim" not in (region.directory / "instances/demo-1/engine/postgres.log").read_text()
+
+
 def test_the_engine_is_tuned(region):
     check_tuning(region.writer_pid())
 
@@ -156,6 +160,7 @@ def test_help_everywhere():
 
 @pytest.mark.parametrize("arguments", [
     ["kill-az", "d"], ["kill-node", "z9"], ["slow-disk", "c", "--ms", "-5"], ["corrupt", "a1", "--blocks", "0"],
+    ["corrupt", "a1", "--blocks", "100001"],
     ["partition", "x"],
 ])
 def test_wrong_faults(region, arguments):

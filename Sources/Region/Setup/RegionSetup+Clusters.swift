@@ -133,7 +133,7 @@ extension RegionSetup {
                 "invalid instance name `\(record.id)`",
                 remedy: "use up to 63 lower-case letters, digits and hyphens, starting with a letter")
         }
-        try directory.checkSocketPaths(instance: record.id, port: cluster.port)
+        try directory.checkName(ofInstance: record.id, port: cluster.port)
         let others = try metadata.instances(of: id)
         guard others.count < Self.instancesMax else {
             throw RegionError("\(id) has \(others.count) instances, which is the maximum", remedy: "remove one first")

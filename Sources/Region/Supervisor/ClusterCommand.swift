@@ -111,6 +111,8 @@ package struct ClusterCommand: Codable, Sendable {
     package var generation: Int?
     /// If true, `ensureInstance` only changes an instance, and creates none.
     package var mustExist: Bool?
+    /// If true, `ensureCluster` and `ensureInstance` refuse a name that is taken, perhaps by a concurrent command.
+    package var mustBeNew: Bool?
     /// If true, `removeInstance` keeps the stopped instance until its activity has been fetched.
     package var awaitsActivity: Bool?
     package var settings: [String: String]?

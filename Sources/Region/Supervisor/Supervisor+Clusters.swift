@@ -111,7 +111,11 @@ extension Supervisor {
 
     private func ensureCluster(_ command: ClusterCommand, _ content: ClusterContent?) throws -> String {
         let id = try named(command.cluster)
-        let cluster = try setup.metadata.cluster(id) ?? makeCluster(id, command, content)
+        let known = try setup.metadata.cluster(id)
+        guard known == nil || command.mustBeNew != true else {
+            throw RegionError("cluster \(id) already exists", remedy: "choose another name")
+        }
+        let cluster = try known ?? makeCluster(id, command, content)
         // Also for an existing cluster: the supervisor may have crashed right after inserting it.
         try setup.completeManagedCluster(cluster)
         CrashPoint.pass("cluster-recorded")
@@ -220,7 +224,7 @@ extension Supervisor {
         let known = try setup.metadata.instance(id)
         guard known != nil || command.mustExist != true else { return }
         var record = known ?? InstanceRecord(id: id, cluster: cluster)
-        guard record.cluster == cluster else {
+        guard record.cluster == cluster, known == nil || command.mustBeNew != true else {
             throw RegionError("\(id) is an instance of \(record.cluster)", remedy: "choose another name")
         }
         record.isRunning = command.isRunning ?? true

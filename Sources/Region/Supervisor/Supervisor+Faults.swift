@@ -142,8 +142,8 @@ extension Supervisor {
 
     private func corrupt(_ fault: FaultCommand) throws -> String {
         let (node, keeper) = try checked(node: fault.node)
-        guard let blocks = fault.blocks, blocks > 0 else {
-            throw RegionError("the number of blocks is out of range", remedy: "set --blocks to 1 or more")
+        guard let blocks = fault.blocks, (1...100_000).contains(blocks) else {
+            throw RegionError("the number of blocks is out of range", remedy: "set --blocks between 1 and 100000")
         }
         try tell(keeper, FaultCommand(.corrupt, node: node, blocks: blocks))
         return "bits are flipped in \(blocks) blocks of node \(node)"

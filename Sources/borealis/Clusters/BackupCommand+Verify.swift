@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ArgumentParser
+internal import Files
 internal import Foundation
 internal import Region
+internal import Threads
 
 extension BackupCommand {
     struct Verify: ParsableCommand {
@@ -38,6 +40,14 @@ extension BackupCommand {
         }
 
         private func check() throws -> [BackupCheck.Volume] {
+            let staging = FileManager.default.temporaryDirectory.appending(path: "borealis-verify-\(UUID())")
+            // It may hold a layer of gigabytes.
+            let signals = SignalWaiter()
+            startThread("signals") {
+                let number = signals.wait()
+                try? FileManager.default.removeItem(at: staging)
+                _exit(128 + number)
+            }
             // A region that has just started has no cached report.
             let store =
                 try backups ?? (try? BackupCommand.report(region, isFresh: false))?.store
@@ -45,11 +55,11 @@ extension BackupCommand {
             let check = try BackupCheck(
                 store: store,
                 keyring: keyring ?? region.directory.keyring, environment: ProcessInfo.processInfo.environment)
-            let files = FileManager.default
-            let staging = files.temporaryDirectory.appending(path: "borealis-verify-\(UUID())")
-            try files.createDirectory(
-                at: staging, withIntermediateDirectories: false, attributes: [.posixPermissions: 0o700])
-            defer { try? files.removeItem(at: staging) }
+            guard mkdir(staging.path, 0o700) == 0 else {
+                let reason = Errno.text(errno)
+                throw RegionError("cannot create \(staging.path): \(reason)", remedy: "check $TMPDIR")
+            }
+            defer { try? FileManager.default.removeItem(at: staging) }
             var shown = ContinuousClock.now
             return try check.run(cluster: cluster, staging: staging.path) { cluster, bytes in
                 guard !json, shown + .seconds(2) < .now else { return }

@@ -103,9 +103,8 @@ struct BackupCommand: ParsableCommand {
             let cluster = try target.find()
             // Wait for a snapshot that is still being created, and retry one that failed.
             let known = try BackupCommand.report(target.region, isFresh: true).snapshots.first { $0.name == name }
-            guard known.map({ $0.state == .creating && $0.cluster == cluster.id }) ?? true else {
-                throw RegionError("snapshot \(name) already exists", remedy: "choose another name")
-            }
+            let taken = RegionError("snapshot \(name) already exists", remedy: "choose another name")
+            guard known.map({ $0.state == .creating && $0.cluster == cluster.id }) ?? true else { throw taken }
             var command = ClusterCommand(.ensureSnapshot, cluster: cluster.id)
             command.snapshot = name
             _ = try target.send(command)
@@ -114,6 +113,8 @@ struct BackupCommand: ParsableCommand {
                 guard let found = report.snapshots.first(where: { $0.name == name }) else {
                     throw RegionError("the snapshot \(name) was deleted", remedy: "create it again")
                 }
+                // A concurrent command may have used the name for another cluster.
+                guard found.cluster == cluster.id else { throw taken }
                 if let reason = found.reason {
                     throw RegionError("cannot create the snapshot: \(reason)", remedy: "fix the cause and try again")
                 }

@@ -63,6 +63,7 @@ extension Instance {
                 throw RegionError("\(name) is the name of \(other) in the API", remedy: "choose another name")
             }
             var command = ClusterCommand(.ensureInstance, cluster: cluster.id, instance: name)
+            command.mustBeNew = true
             command.zone = az
             command.tier = tier
             let named = try Dictionary(

@@ -27,10 +27,12 @@ struct NewCluster: ParsableArguments {
         var command = ClusterCommand(.ensureCluster, cluster: name)
         command.port = port
         command.restore = data
+        command.mustBeNew = true
         _ = try target.send(command, timeoutSeconds: 3600)
     }
 
     func checkIsNew(_ target: ClusterTarget) throws {
+        try target.region.directory.checkName(ofInstance: firstInstance, port: port ?? Int(UInt16.max))
         let clusters = try target.region.clusters()
         if let known = clusters.first(where: { $0.id == name }) {
             // An interrupted command may have created it without its instance.

@@ -64,6 +64,9 @@ struct Top: ParsableCommand {
     private func chosen() throws -> String {
         guard let instance else {
             let found = try region.cluster(cluster)
+            guard found.status != .paused else {
+                throw RegionError("\(found.id) is paused, so it has no sessions", remedy: "connect to resume it")
+            }
             guard let writer = found.writer, writer.pid != nil else {
                 throw RegionError("\(found.id) has no running writer", remedy: "see `borealis status`")
             }
