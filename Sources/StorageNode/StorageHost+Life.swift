@@ -22,8 +22,12 @@ extension StorageHost {
         for node in nodes { watchDisk(of: node) }
         sweep(nodes)
         try loadLineage()
+        let zones = Set(nodes.map(\.zone))
+        var stranger: NodeID?
         let report = try device.withLock { device throws(StorageFailure) in
-            let report = try device.journal.replay { entry in replay(entry) }
+            let report = try device.journal.replay { entry in
+                if zones.contains(entry.segment.node.zone) { replay(entry) } else { stranger = entry.segment.node }
+            }
             note(lost: report.lost)
             state.withLock { state in
                 for id in state.segments.keys.sorted() { noteLayers(of: id, in: &state) }
@@ -31,6 +35,8 @@ extension StorageHost {
             }
             return report
         }
+        // Its entries would pass for those of a removed node, and be recycled.
+        if let stranger { throw MisplacedJournal(directory: configuration.directory, node: stranger) }
         // Before the new journal file: a start that keeps failing would otherwise fill the disk with them.
         let server = try StorageServer(self)
         self.server.withLock { $0 = server }
