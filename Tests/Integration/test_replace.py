@@ -235,6 +235,8 @@ def test_the_new_node_is_lost_during_a_replacement(make_region, layout):
     [place] = region.directory.glob("storage/*/b2")
     lose(region, "b2")
     assert "directory of b2" in region.command("volume", "replace", "b2", "--directory", place, check=False).stderr
+    cache = region.directory / "instances/demo-1/volume/b3"
+    assert "temporary" in region.command("volume", "replace", "b2", "--directory", cache, check=False).stderr
     disk = region.directory / "disk"
     disk.mkdir()
     place.symlink_to(disk)

@@ -163,6 +163,53 @@ def test_a_lost_journal_file_is_reported_with_a_way_out(make_region, layout):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("part", ["", "journal"], ids=["directories", "journals"])
+def test_a_start_with_two_zones_swapped_destroys_nothing(make_region, part):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 42 AS answer")
+    region.wait_caught_up()
+
+    def swap():
+        region.down()
+        a, b = (region.directory / "storage" / f"storage-{zone}" / part for zone in "ab")
+        aside = a.rename(region.directory / "aside")
+        b.rename(a)
+        aside.rename(b)
+    swap()
+    region.command("up", "--detach", "--no-api", "--timeout", 3, check=False)
+    region.wait("both report it", lambda s: all("the journal of zone" in (n.get("reason") or "") for n in s["nodes"][:4]))
+    swap()
+    region.up()
+    with region.connect() as connection:
+        assert connection.execute("UPDATE kept SET answer = answer + 1 RETURNING answer").fetchall() == [(43,)]
+    region.wait_nodes()
+    region.command("volume", "verify")
+    region.down()
+
+
+@pytest.mark.long
+def test_a_volume_without_its_log_is_not_called_sound(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.down()
+    with open(max(region.directory.glob("storage/storage/journal/journal-*")), "r+b") as file:
+        size = file.seek(0, 2)
+        file.truncate(64 << 10)
+        file.truncate(size)
+    region.command("up", "--detach", "--no-api", "--timeout", 3, check=False)
+    region.wait_nodes()
+    assert "has the beginning of the volume" in region.command("volume", "verify", check=False).stderr
+    region.down()
+
+    shutil.rmtree(region.directory / "storage/storage")
+    region.command("up", "--detach", "--no-api", "--timeout", 3, check=False)
+    region.wait("no replacement is advised", lambda s: all("from backups" in (n.get("reason") or "") for n in s["nodes"]))
+    region.down()
+
+
+@pytest.mark.long
 def test_two_lost_journal_files_leave_the_commits_of_the_third_zone(make_region):
     """Follows docs/operations/troubleshooting.md."""
     region = make_region(layout="zones", arguments=["--no-api"])

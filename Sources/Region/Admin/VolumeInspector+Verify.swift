@@ -67,6 +67,10 @@ extension VolumeInspector {
 
     /// - Throws: at the end, if any copy is missing, damaged, different or unreadable
     func verify(_ first: View, json: Bool, emit: (String) -> Bool, progress: (String) -> Bool) throws {
+        guard first.vdl > .zero else {
+            throw RegionError(
+                "no running storage node has the beginning of the volume", remedy: "see `borealis status`")
+        }
         try withoutActuallyEscaping(emit) { emit in
             try withoutActuallyEscaping(progress) { progress in
                 guard let (view, unread) = try caughtUp(first, progress) else { return }

@@ -62,6 +62,10 @@ struct LocalMachine: Machine {
     }
 
     func makeNodeDirectory(_ path: String, besides places: [String]) throws {
+        let temporary = ["\(directory.path)/instances", directory.run]
+        if let place = temporary.first(where: { path.hasPrefix($0 + "/") }) {
+            throw RegionError("files in \(place) are temporary", remedy: "choose another --directory")
+        }
         try DataDirectory.checkUnused(path)
         try directory.make(path, mode: 0o700)
         let own = FileIdentity(path)

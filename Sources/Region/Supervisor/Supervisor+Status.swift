@@ -234,18 +234,24 @@ extension Supervisor {
         let rollback = Self.rollbackRemedy(answers.values.flatMap(\.nodes)).map {
             "two zones were restored from older copies (\($0))"
         }
+        func status(of record: NodeRecord) -> NodeStatus? { answers[record.role]?.nodes.first { $0.node == record.id } }
+        let empty = records.filter { record in
+            hasData && record.state == .member
+                && status(of: record).map { $0.state == .up && $0.segments.isEmpty } == true
+        }.map(\.id)
         return records.map { record in
-            let keeper = keeper(ofRole: record.role)
-            let detail = answers[record.role]?.nodes.first { $0.node == record.id }
-            let isEmpty =
-                hasData && record.state == .member && detail?.state == .up && detail?.segments.isEmpty == true
+            let (keeper, detail) = (keeper(ofRole: record.role), status(of: record))
             let remedy =
-                if records.replaced.contains(record.id), let new = records.first(where: { $0.state == .joining })?.id {
+                if empty.count > Membership.copies - Membership.readQuorum {
+                    "too few are left to copy from: put the storage directories back, or recover from backups"
+                } else if records.replaced.contains(record.id),
+                    let new = records.first(where: { $0.state == .joining })?.id
+                {
                     "\(new) is replacing it; if the new node's disk is lost too, run `borealis volume replace \(new)`"
                 } else {
                     "run `borealis volume replace \(record.id)`"
                 }
-            let advice = isEmpty ? "it has lost its copies (\(remedy))" : nil
+            let advice = empty.contains(record.id) ? "it has lost its copies (\(remedy))" : nil
             let reason: String? = (detail?.isRolledBack == true ? rollback : nil) ?? detail?.reason
             let silence = keeper.flatMap { isFrozen($0) ? "its process does not answer" : $0.reason }
             return StatusReport.Node(
