@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Snapshots and restoring with a real engine, from the first row to a cluster that has been deleted."""
 
+import contextlib
 import datetime
 import time
 
@@ -109,6 +110,27 @@ def test_snapshots_created_on_the_command_line(api, shop):
         delete()
         api.wait("db_cluster_snapshot_deleted", DBClusterSnapshotIdentifier=name)
     assert name not in api.region.command("backup", "list").stdout and names() == {f"{shop}-first"}
+
+
+def test_a_snapshot_that_is_replaced_on_the_command_line(api, shop):
+    """The API may never see that the name was free. A copy that is requested meanwhile must not be made for ever."""
+    name, copy = f"{shop}-nightly", f"{shop}-kept"
+
+    def listed():
+        found = api.rds.describe_db_cluster_snapshots(DBClusterIdentifier=shop, SnapshotType="manual")["DBClusterSnapshots"]
+        return {s["DBClusterSnapshotIdentifier"]: s for s in found if s["DBClusterSnapshotIdentifier"] != f"{shop}-first"}
+    api.region.command("backup", "create", name, "--cluster", shop)
+    old = until("the snapshot is listed", lambda: listed().get(name), 30)["SnapshotCreateTime"]
+    api.region.command("backup", "delete", name)
+    api.region.command("backup", "create", name, "--cluster", shop)
+    with contextlib.suppress(api.rds.exceptions.DBClusterSnapshotNotFoundFault):
+        api.rds.copy_db_cluster_snapshot(SourceDBClusterSnapshotIdentifier=name, TargetDBClusterSnapshotIdentifier=copy)
+    until("the new one is listed", lambda: listed().get(name, {}).get("SnapshotCreateTime", old) > old, 30)
+    until("no copy is under way", lambda: {s["Status"] for s in listed().values()} == {"available"}, 30)
+    assert listed().keys() <= {name, copy}
+    for each in listed():
+        api.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=each)
+        api.wait("db_cluster_snapshot_deleted", DBClusterSnapshotIdentifier=each)
 
 
 def test_restoring(api, shop):

@@ -88,6 +88,21 @@ extension Reconciler {
     }
 }
 
+extension SnapshotRecord {
+    /// Whether `borealis backup` has deleted or replaced the snapshot, or the source of a copy that is not made yet.
+    fileprivate func isGone(from found: ObservedBackups) -> Bool {
+        func isContained(in name: String) -> Bool {
+            found.damagedSnapshots.contains(name)
+                || found.snapshots.contains { $0.name == name && isMeant(by: $0) && Timestamp($0.time) == created }
+        }
+        switch (status, origin) {
+        case (.available, _): return !isContained(in: planeID)
+        case (.creating, .snapshot(let source)): return !isContained(in: planeID) && !isContained(in: source)
+        default: return false
+        }
+    }
+}
+
 extension DesiredState {
     /// Imports the clusters' restore windows, and the snapshots that `borealis backup` has created or deleted.
     fileprivate mutating func compare(with found: ObservedBackups, _ offers: [EngineOffer], _ account: Account) {
@@ -99,14 +114,11 @@ extension DesiredState {
             if let window = found.windows[cluster.planeID] { clusters[cluster.id]?.restorable = window }
         }
         for backup in retainedBackups.values where backup.window == nil { retainedBackups[backup.id] = nil }
+        for snapshot in snapshots.values where snapshot.isGone(from: found) { snapshots[snapshot.id] = nil }
         let known = Set(snapshots.values.map(\.planeID)).union(snapshots.keys)
         for snapshot in found.snapshots where snapshot.isAvailable && !known.contains(snapshot.name) {
             guard let offer = offers.offer(snapshot.engine, snapshot.majorVersion) else { continue }
             snapshots[snapshot.name] = record(of: snapshot, offer)
-        }
-        let names = found.damagedSnapshots.union(found.snapshots.map(\.name))
-        for snapshot in snapshots.values where snapshot.status == .available && !names.contains(snapshot.planeID) {
-            snapshots[snapshot.id] = nil
         }
         let foreign = found.snapshots.filter(\.isForeign)
         for snapshot in snapshots.values where snapshot.status == .available || snapshot.wasAvailable == true {

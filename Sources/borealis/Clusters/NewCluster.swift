@@ -43,7 +43,10 @@ struct NewCluster: ParsableArguments {
         if let renamed = clusters.first(where: { $0.apiName == name }) {
             throw RegionError("\(name) is the name of \(renamed.id) in the API", remedy: "choose another name")
         }
-        for cluster in clusters where cluster.members.contains(where: { $0.id == firstInstance }) {
+        for cluster in clusters
+        where cluster.members.contains(where: { $0.id == firstInstance })
+            || cluster.instanceAPINames?.values.contains(firstInstance) == true
+        {
             throw RegionError(
                 "cluster \(cluster.id) already has an instance \(firstInstance)", remedy: "choose another name")
         }
