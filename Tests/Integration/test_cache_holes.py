@@ -122,7 +122,8 @@ def test_a_small_cache_under_faults(make_region, seed, file_system):
         region.up(*SETTINGS, "--cache-bytes", "24M", "--set", "shared_buffers=2MB", "--set", "max_wal_size=64MB")
         torture = CacheTorture(region, seed, directory)
         try:
-            torture.prepare(plain=2)
+            # A read that fails under `wal_log` can hang PostgreSQL 15 itself: see docs/internals/failure-model.md.
+            torture.prepare(plain=2, strategies=["file_copy"])
             for _ in range(20):
                 torture.round([torture.rng.choice(torture.FAULTS)])
                 torture.check_table()

@@ -288,7 +288,7 @@ class DatabaseClient(Client):
         if len(self.databases) >= 2:
             self.drop_database(self.rng.choice(sorted(self.databases)))
         name = f"d{self.number}_{self.next()}"
-        strategy = self.rng.choice(["wal_log", "file_copy"])
+        strategy = self.rng.choice(self.bank.strategies)
         self.doubtful_databases.add(name)
         self.connection.execute(f"CREATE DATABASE {name} STRATEGY {strategy}")
         self.databases.add(name)
@@ -331,8 +331,9 @@ class DatabaseClient(Client):
 class Bank:
     """All clients, and the check."""
 
-    def __init__(self, region, seed, plain=5, two_phase=1, tables=1, databases=1):
+    def __init__(self, region, seed, plain=5, two_phase=1, tables=1, databases=1, strategies=("wal_log", "file_copy")):
         self.region = region
+        self.strategies = strategies  # of CREATE DATABASE
         self.url = region.url
         self.gate = threading.Event()
         self.stopping = threading.Event()
