@@ -106,7 +106,7 @@ import Testing
         #expect(exit == .code(0))
         let told = try String(contentsOfFile: engine.logFile, encoding: .utf8)
         #expect(told.contains("--single -c exit_on_error=on -c synchronous_commit=local -D \(path)/pgdata "))
-        #expect(told.contains("rolname = ''o''''hara''") && told.contains("ALTER ROLE \"o'hara\" SUPERUSER"))
+        #expect(told.contains("rolname = ''o''''hara''") && told.contains("ALTER ROLE \"o''hara\" SUPERUSER"))
         #expect(try FileManager.default.contentsOfDirectory(atPath: "\(path)/pgdata/pg_replslot") == [])
     }
 
