@@ -22,6 +22,7 @@ import pytest
 import werkzeug.serving
 from moto.server import ThreadedMotoServer, create_backend_app
 
+from harness import conda
 from harness.region import Failed, free_port, moment, until
 from test_backup import connect, query, restore, verify
 
@@ -91,9 +92,7 @@ def minio(tmp_path):
     if not program:
         if not shutil.which("micromamba"):
             pytest.skip("install minio or micromamba")
-        line = ["micromamba", "create", "--quiet", "--yes", "--prefix", tmp_path / "minio", "--channel", "conda-forge"]
-        subprocess.run([*line, "minio-server"], check=True, timeout=900, stdin=subprocess.DEVNULL)
-        program = tmp_path / "minio/bin/minio"
+        program = conda.install("minio-server", tmp_path / "minio") + "/minio"
     address = f"127.0.0.1:{free_port()}"
     settings = {"MINIO_ROOT_USER": "key", "MINIO_ROOT_PASSWORD": "se/cr+et", "MINIO_BROWSER": "off", "MINIO_UPDATE": "off"}
     line = ["timeout", "900", program, "server", "--quiet", "--certs-dir", tmp_path / "certs", "--address", address]

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
+from . import conda
 from .region import PG_BIN
 
 
@@ -43,6 +44,4 @@ def newer(older):
     # The engines' accounts may not be able to enter the checkout.
     with tempfile.TemporaryDirectory(prefix="bt-newer-") as base:
         os.chmod(base, 0o755)
-        line = ["micromamba", "create", "--quiet", "--yes", "--prefix", f"{base}/pg", "--channel", "conda-forge", "postgresql=18"]
-        subprocess.run(line, check=True, timeout=900, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, umask=0o022)
-        yield _postgres(f"{base}/pg/bin")
+        yield _postgres(conda.install("postgresql=18", f"{base}/pg"))
