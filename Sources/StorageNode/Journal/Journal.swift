@@ -66,7 +66,7 @@ package final class Journal {
 
     // MARK: Start-up
 
-    /// The path of the file that the last run appended to, if it is missing or truncated. Call before `rotate`.
+    /// The path of the file that the last run appended to, if it is missing, truncated or blank. Call before `rotate`.
     package func lostFile() throws(StorageFailure) -> String? {
         guard let recorded = try end?.read() else { return nil }
         let files = try found
@@ -74,8 +74,17 @@ package final class Journal {
         guard let newest = files.last, newest.sequence >= recorded.sequence else { return expected }
         // The record is outdated, so its file may have been cut off or recycled.
         guard newest.sequence == recorded.sequence else { return nil }
-        let bytes = try Self.length(of: newest.path)
-        return bytes < recorded.bytes ? expected : nil
+        guard try Self.length(of: newest.path) >= recorded.bytes else { return expected }
+        return try Self.isBlank(newest) ? expected : nil
+    }
+
+    /// Whether a file has neither its header nor any entry. Either alone may be lost with a single block.
+    private static func isBlank(_ file: Extent) throws(StorageFailure) -> Bool {
+        let start = try readFresh(file.path, count: headerBytes, patching: .all)
+        guard start.flatMap({ version(in: $0, of: file) }) == nil else { return false }
+        var report = ReplayReport()
+        _ = try scan(readFile(file.path), of: file, into: &report) { _ in }
+        return report.entries == 0
     }
 
     private static func length(of path: String) throws(StorageFailure) -> UInt64 {
@@ -124,7 +133,9 @@ package final class Journal {
         var report = ReplayReport()
         for file in try found {
             let content = try readFile(file.path)
-            try Self.checkVersion(content, of: file)
+            if let found = Self.version(in: content, of: file), found > Self.version {
+                throw Self.unsupported("journal format \(found)", in: file)
+            }
             let ends = try Self.scan(content, of: file, into: &report, body)
             older.append((file.sequence, ends))
             sequence = max(sequence, file.sequence)
@@ -133,14 +144,14 @@ package final class Journal {
         return report
     }
 
-    /// A header that is lost, or left from a recycled file's earlier use, says nothing.
-    private static func checkVersion(_ content: ByteBuffer, of file: Extent) throws(StorageFailure) {
+    /// Nil if the header is lost, or left from a recycled file's earlier use.
+    private static func version(in content: ByteBuffer, of file: Extent) -> UInt32? {
         guard
             let (magic, found, sequence) = content.getMultipleIntegers(
                 at: 0, endianness: .little, as: (UInt32, UInt32, UInt64).self),
-            magic == JournalEntry.magic, sequence == file.sequence, found > version
-        else { return }
-        throw unsupported("journal format \(found)", in: file)
+            magic == JournalEntry.magic, sequence == file.sequence
+        else { return nil }
+        return found
     }
 
     private static func unsupported(_ what: String, in file: Extent) -> StorageFailure {

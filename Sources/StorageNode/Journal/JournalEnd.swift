@@ -74,7 +74,7 @@ package struct LostJournal: Error, CustomStringConvertible {
     let remedy: String
 
     package var description: String {
-        "\(file) is missing or truncated, and may have held commits "
+        "\(file) is missing, truncated or blank, and may have held commits "
             + "(put it back or mount its disk; if it is lost, \(remedy))"
     }
 }

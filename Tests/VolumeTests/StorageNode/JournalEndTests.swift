@@ -37,7 +37,7 @@ private typealias Hosts = StorageHostTests
         return try Journal(directory: "\(directory)/journal", fileBytes: 1 << 20, end: end)
     }
 
-    @Test(arguments: ["deleted", "truncated", "unmounted"])
+    @Test(arguments: ["deleted", "truncated", "zeroed", "replaced", "unmounted"])
     func `a host does not start until its newest journal file is back`(loss: String) throws {
         try run()
         try run()
@@ -46,6 +46,8 @@ private typealias Hosts = StorageHostTests
         switch loss {
         case "deleted": try files.removeItem(at: file(2))
         case "truncated": try Data(contentsOf: file(2)).prefix(1 << 19).write(to: file(2))
+        case "zeroed": try Data(count: Data(contentsOf: file(2)).count).write(to: file(2))
+        case "replaced": try Data(contentsOf: file(1)).write(to: file(2))
         default: try files.removeItem(atPath: journal)
         }
         // A refused start must not cover the loss up.
@@ -55,6 +57,14 @@ private typealias Hosts = StorageHostTests
         }
         try files.removeItem(atPath: journal)
         try files.moveItem(atPath: journal + ".kept", toPath: journal)
+        try run()
+    }
+
+    @Test func `a file that has lost only its header raises no alarm`() throws {
+        try run()
+        var content = try Data(contentsOf: file(1))
+        content.resetBytes(in: 0..<4096)
+        try content.write(to: file(1))
         try run()
     }
 
