@@ -43,13 +43,19 @@ final class LoopContext {
         updateStatementLog()
     }
 
-    /// Applies a reloaded configuration. `settings` has one entry per group, in order.
+    /// Applies a reloaded configuration, and disconnects the clients of removed users.
+    /// - Parameter settings: one entry per group, in order
     func configure(_ configuration: ProxyConfiguration, _ settings: [GroupSettings]) {
         if configuration.loginsPerSecond != self.configuration.loginsPerSecond {
             loginRate = LoginRate(perSecond: configuration.loginsPerSecond)
         }
         self.configuration = configuration
-        for (group, settings) in zip(groups, settings) { group.configure(settings) }
+        for (group, settings) in zip(groups, settings) {
+            let removed = Set(group.configuration.users.map(\.name)).subtracting(
+                settings.configuration.users.map(\.name))
+            group.configure(settings)
+            for client in everybody where client.group === group && removed.contains(client.user) { client.close() }
+        }
         updateStatementLog()
     }
 

@@ -314,3 +314,37 @@ def test_the_metrics_port_disconnects_on_an_invalid_request(cluster):
         s.sendall(b"GET /pools HTTP/1.1\r\n\r\n" * 2)
         answer = b"".join(iter(lambda: s.recv(1 << 16), b""))
         assert answer.count(b"HTTP/1.1 200") == 1
+
+
+def test_a_backend_whose_initial_query_has_failed_is_not_lent(limited):
+    cluster = limited(pool="init_query: \"SELECT 1 / count(*) FROM pg_tables WHERE tablename = 'ready'\", ")
+    with pytest.raises(psycopg.OperationalError, match="initial query failed: division by zero"):
+        cluster.connect().execute("SELECT 1")
+    with cluster.connect(port=cluster.primary.port) as direct:
+        direct.execute("CREATE TABLE ready ()")
+        with cluster.connect() as c:
+            c.execute("DROP TABLE ready")
+
+
+def test_a_mysql_backend_whose_initial_query_has_failed_is_not_lent(maria):
+    text = maria.config.read_text()
+    try:
+        maria.reconfigure(text.replace("pool: {", "pool: {init_query: SELECT * FROM app.absent, "))
+        with pytest.raises(pymysql.err.MySQLError, match="initial query failed"):
+            maria.value(maria.connect(), "SELECT 1")
+    finally:
+        maria.reconfigure(text)
+
+
+def test_idle_backends_make_room_on_a_server_that_is_full_below_the_limit(cluster):
+    cluster.restart_proxy()
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.connect()) for _ in range(4)]
+        for statement in ("BEGIN", "SELECT 1", "COMMIT"):
+            for c in clients:
+                c.execute(statement)
+        with pytest.raises(psycopg.OperationalError, match="connection slots"):
+            while True:
+                stack.enter_context(cluster.connect(port=cluster.primary.port))
+        with cluster.connect(user="old", password="old") as other:
+            assert other.execute("SELECT current_user").fetchone() == ("old",)

@@ -651,3 +651,23 @@ def test_equivalent_unicode_spellings_are_different_statements(maria):
             run(c, f"PREPARE s FROM 'SELECT \"{name}\"'")
         for _ in range(5):
             assert [one(c, "EXECUTE s") for c in (a, b)] == names
+
+
+@pytest.mark.long
+def test_a_revoked_privilege_does_not_reach_new_clients_through_a_pooled_backend(maria):
+    def may_create():
+        with maria.connect() as c:
+            try:
+                run(c, "CREATE TABLE granted (n int)", "DROP TABLE granted")
+                return True
+            except pymysql.err.OperationalError as error:
+                assert error.args[0] == 1142
+                return False
+
+    assert may_create()
+    try:
+        maria.primary.run("REVOKE CREATE ON app.* FROM app@'%'")
+        assert until(lambda: not may_create(), 40)
+    finally:
+        maria.primary.run("GRANT CREATE ON app.* TO app@'%'")
+    assert until(may_create, 40)

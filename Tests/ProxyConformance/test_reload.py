@@ -23,7 +23,7 @@ def gets_in(cluster, **how):
         return False
 
 
-def test_users_and_pools_change_without_losing_a_client(cluster):
+def test_users_and_pools_change_and_only_clients_of_removed_users_are_lost(cluster):
     text = cluster.config.read_text()
     stays = cluster.connect()
     stays.execute("SET work_mem = '9MB'")
@@ -39,9 +39,12 @@ def test_users_and_pools_change_without_losing_a_client(cluster):
         # Connections opened before the initial query was configured are not reused.
         assert stays.execute("SHOW statement_timeout").fetchone()[0] == "77s"
         assert {row["limit"] for row in ask(cluster, "pools")} == {"3"}
+        removed = cluster.connect(user="more", password="other")
     finally:
         cluster.reconfigure(text)
     assert until(lambda: not gets_in(cluster, user="more", password="other"), 10)
+    with pytest.raises(psycopg.OperationalError):
+        removed.execute("SELECT 1")
     assert stays.execute("SHOW work_mem").fetchone()[0] == "9MB"
     stays.close()
 

@@ -9,6 +9,9 @@ import ProxyCore
 
 /// What the clients of one MySQL pool share.
 final class MySQLPoolCommon: Initialisable {
+    /// How long a server's verdict on access to a database holds for new clients, in nanoseconds.
+    static let verdictLifetime: Int64 = 10_000_000_000
+
     let registry = MySQLStatementRegistry()
     /// Databases that a server allowed this user to use, and when, so that a login can skip the check.
     private var databases: [String: Int64] = [:]
@@ -16,7 +19,7 @@ final class MySQLPoolCommon: Initialisable {
     /// - Parameter isBusy: whether another check would wait behind other clients, in which case an old answer will do.
     ///   The server checks access again whenever a backend changes to the database
     func knows(_ database: String, now: Int64, isBusy: @autoclosure () -> Bool) -> Bool {
-        databases[database].map { now - $0 < 10_000_000_000 || isBusy() } ?? false
+        databases[database].map { now - $0 < Self.verdictLifetime || isBusy() } ?? false
     }
 
     func learn(_ database: String, now: Int64) {
@@ -53,6 +56,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     private let trialQuery: String?
     private var login: MySQLBackendLogin
     private var handshake: MySQLHandshake?
+    private var privilegesReadAt = Uptime.now()
 
     override var peer: RelayEnd? { client }
 
@@ -118,6 +122,14 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
         case (.open, _): owner.backendQuiet(self)
         case (.closed, _): break
         }
+    }
+
+    /// Keeps a client from getting privileges that were revoked well before its login. The server reads those on the
+    /// default database only when a session selects it.
+    func refreshPrivileges(forLoginAt login: Int64) {
+        guard login - privilegesReadAt > MySQLPoolCommon.verdictLifetime else { return }
+        privilegesReadAt = Uptime.now()
+        session?.forgetDatabase()
     }
 
     private func opened() {
@@ -210,6 +222,13 @@ extension MySQLBackendConnection {
 
     static func isLasting(_ error: MySQLServerError) -> Bool {
         [1044, 1045, 1049, 1130, 1251, 1275, 1524, 1698, 1820, 2059, 3118, 4151].contains(error.code)
+    }
+
+    static func isServerFull(_ error: MySQLServerError) -> Bool { error.code == 1040 }
+
+    /// The server's own error for a failed `init_connect`.
+    static func initialQueryFailure(_ message: String) -> MySQLServerError {
+        MySQLServerError(code: 1184, state: "08S01", message: message)
     }
 
     static func forgetWelcomes(_ common: MySQLPoolCommon) { common.forgetDatabases() }

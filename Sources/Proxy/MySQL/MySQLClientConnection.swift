@@ -33,6 +33,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private var backend: MySQLBackendConnection?
     private var lastBackend: Int?
     private var isChangingUser = false
+    private var loggedInAt: Int64 = 0
     private var lingeringSince: Int64 = 0
     private var isDriving = false
     private var mustDriveAgain = false
@@ -190,6 +191,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
         if !isChangingUser { countLogin() }
         credentials = known
+        loggedInAt = Uptime.now()
         capabilities = response.capabilities
         flags = capabilities.intersection(.significant)
         if !group.configuration.pool.allowsLocalInfile { flags.remove(.localFiles) }
@@ -348,6 +350,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             return
         }
         backend = connection
+        connection.refreshPrivileges(forLoginAt: loggedInAt)
         perform(session.link(state))
     }
 

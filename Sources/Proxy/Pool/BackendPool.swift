@@ -417,6 +417,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         // Split reads fall back to the writer instead of waiting for a reader.
         if isLasting || key.isSplit { dismissAll(error) }
         if isLasting { return }
+        if Backend.isServerFull(error) {
+            // The budget now paces the attempts. A long backoff would keep this pool out of its queue.
+            group.shared.budget.noteFull(connection.target.description, now: Uptime.now())
+            failures = 0
+        }
         // Transient (refused, starting up, too many connections): clients keep waiting until their borrow timeout.
         group.alarm()
         retryLater()
@@ -438,9 +443,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     func backendQuiet(_ connection: Backend) {
         guard let preparation = preparations[connection.id] else { return }
         if case .initialise(let isNew, _) = preparation {
-            if let error = connection.ownError {
-                group.logger.error("initial query failed", metadata: ["error": "\(error)"])
-            }
+            if let error = connection.ownError { return initialQueryFailed(on: connection, error) }
             guard connection.isInTransaction else { return prepared(connection, isNew: isNew) }
             // A client's statements would join this transaction, and be acknowledged without being committed.
             group.logger.error("initial query left a transaction open; end it with COMMIT")
@@ -456,6 +459,15 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         } else {
             prepared(connection, isNew: false)
         }
+    }
+
+    /// The connection is not lent: the query may be what restricts its role or chooses its schema.
+    private func initialQueryFailed(on connection: Backend, _ error: String) {
+        group.logger.error("initial query failed", metadata: ["error": "\(error)"])
+        if !connections.values.contains(where: { $0.isOpen && preparations[$0.id] == nil }) {
+            dismissAll(Backend.initialQueryFailure("the proxy's initial query failed: \(error)"))
+        }
+        connection.close()
     }
 
     func backendClosed(_ connection: Backend) {

@@ -38,6 +38,8 @@ package final class ConnectionBudget: Sendable {
     private struct Slots {
         var pools: [String: Int] = [:]
         var targets: [String: Int] = [:]
+        /// Targets that have just refused a connection, with the number that the pools had there.
+        var full: [String: (most: Int, since: Int64)] = [:]
 
         func ofPool(_ part: Part) -> Int { pools[part.pool, default: 0] }
         func ofTarget(_ target: String) -> Int { targets[target, default: 0] }
@@ -45,7 +47,7 @@ package final class ConnectionBudget: Sendable {
         /// The first of `candidates` to which the limits allow the part another connection.
         func room(for part: Part, on candidates: [String]) -> String? {
             guard ofPool(part) < part.poolMost else { return nil }
-            return candidates.first { ofTarget($0) < part.targetMost }
+            return candidates.first { ofTarget($0) < min(part.targetMost, full[$0]?.most ?? .max) }
         }
 
         mutating func add(_ count: Int, for part: Part, on target: String) {
@@ -100,6 +102,8 @@ package final class ConnectionBudget: Sendable {
     package static let turn: Int64 = 100_000_000
     /// A request expires unless it is repeated within this time; pools tick more often.
     private static let requestLifetime: Int64 = 300_000_000
+    /// How long a target counts as full after it has refused a connection.
+    private static let fullLifetime: Int64 = 1_000_000_000
 
     private let state = Mutex(State())
     private let starves = Atomic(false)
@@ -141,6 +145,12 @@ package final class ConnectionBudget: Sendable {
         state.withLock { $0.used.add(-1, for: part, on: target) }
     }
 
+    /// Makes the pools share the connections that they have to a server that accepts no more. It may do so below the
+    /// limit, because it has other clients too.
+    package func noteFull(_ target: String, now: Int64) {
+        state.withLock { $0.used.full[target] = (most: $0.used.ofTarget(target), since: now) }
+    }
+
     /// Whether the part must close a connection that no client is using, even if its own clients are waiting. If so, it
     /// loses its place in the queue. `isSpare` means that the connection has been idle for a turn.
     package func isOwed(by part: Part, on target: String, openedAt: Int64, isSpare: Bool, now: Int64) -> Bool {
@@ -180,10 +190,13 @@ package final class ConnectionBudget: Sendable {
         state.withLock { $0.used.pools.keys.count { $0.hasPrefix(prefix) } }
     }
 
-    /// Runs `body` under the lock, without the expired requests, and keeps `isTight` up to date.
+    /// Runs `body` under the lock, without what has expired, and keeps `isTight` up to date.
     private func withState<Value: Sendable>(at now: Int64, _ body: (inout State) -> Value) -> Value {
         state.withLock { state in
             state.requests.removeAll { now - $0.said >= Self.requestLifetime }
+            for (target, full) in state.used.full where now - full.since >= Self.fullLifetime {
+                state.used.full[target] = nil
+            }
             let value = body(&state)
             starves.store(!state.requests.isEmpty, ordering: .relaxed)
             return value

@@ -82,6 +82,10 @@ protocol PooledBackend: AnyObject {
 
     /// Whether a login error is permanent: wrong password, unknown database or role, permission denied.
     static func isLasting(_ failure: Failure) -> Bool
+    /// Whether a login error means that the server has no connection left for any user.
+    static func isServerFull(_ failure: Failure) -> Bool
+    /// The error, with this message, that clients get if the initial query fails.
+    static func initialQueryFailure(_ message: String) -> Failure
     static func forgetWelcomes(_ common: Common)
 
     /// The monitor's query and its parsed result, which is nil if it cannot be parsed.

@@ -135,6 +135,13 @@ extension PostgresBackendConnection {
             || code == "0A000"
     }
 
+    /// The limits of a role and of a database have the same code.
+    static func isServerFull(_ error: ServerError) -> Bool {
+        error.code == "53300" && ["too many clients", "connection slots"].contains { error.message.contains($0) }
+    }
+
+    static func initialQueryFailure(_ message: String) -> ServerError { .fatal("08004", message) }
+
     static func forgetWelcomes(_ common: PostgresPoolCommon) { common.welcomes = [:] }
 
     static func words(_ error: ServerError) -> String { error.message }

@@ -260,6 +260,9 @@ public final class MySQLBackendSession {
         return MySQLPacket.command(.closeStatement) { $0.writeInteger(closed.number, endianness: .little) }
     }
 
+    /// Makes the next client select its database, even if the session already has that one.
+    public func forgetDatabase() { settings = settings.changed { $0.database = nil } }
+
     public func detach(settings: MySQLSettings) {
         client = nil
         self.settings = settings
