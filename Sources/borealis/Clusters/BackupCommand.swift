@@ -108,7 +108,8 @@ struct BackupCommand: ParsableCommand {
             var command = ClusterCommand(.ensureSnapshot, cluster: cluster.id)
             command.snapshot = name
             _ = try target.send(command)
-            let made = try target.follow("the snapshot \(name)") { () throws -> (BackupReport.Snapshot?, String) in
+            let made = try target.follow("the snapshot \(name)") {
+                () throws -> (BackupReport.Snapshot?, String, hasFailed: Bool) in
                 let report = try BackupCommand.report(target.region, isFresh: false)
                 guard let found = report.snapshots.first(where: { $0.name == name }) else {
                     throw RegionError("the snapshot \(name) was deleted", remedy: "create it again")
@@ -119,7 +120,7 @@ struct BackupCommand: ParsableCommand {
                     throw RegionError("cannot create the snapshot: \(reason)", remedy: "fix the cause and try again")
                 }
                 let progress = report.clusters.first { $0.cluster == cluster.id }?.reason
-                return (found.state == .available ? found : nil, progress ?? "\(cluster.id) is being backed up")
+                return (found.state == .available ? found : nil, progress ?? "\(cluster.id) is being backed up", false)
             }
             guard let made else {
                 return target.json

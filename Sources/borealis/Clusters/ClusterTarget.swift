@@ -25,20 +25,26 @@ struct ClusterTarget: ParsableArguments {
     func find() throws -> StatusReport.Cluster { try region.cluster(cluster) }
 
     /// Prints progress until a result is available. Any progress resets the timeout, since there may be much to copy.
+    /// Attempts that keep failing are no progress, although their messages change.
     ///
-    /// - Parameter look: returns the result, if any, and a progress message
+    /// - Parameter look: returns the result, if any, a progress message, and whether the last attempt has failed
     /// - Returns: nil if the timeout is 0
-    func follow<Found>(_ what: String, _ look: () throws -> (Found?, String)) throws -> Found? {
+    func follow<Found>(_ what: String, _ look: () throws -> (Found?, String, hasFailed: Bool)) throws -> Found? {
         let pacer = StatusPacer()
         var last = ""
         var end = ContinuousClock.now + .seconds(timeout)
+        var endOfRetries: ContinuousClock.Instant?
         while timeout > 0 {
-            let (found, progress) = try look()
+            let (found, progress, hasFailed) = try look()
             if let found { return found }
             if progress != last {
                 if !json { Terminal.note(progress) }
                 last = progress
                 end = ContinuousClock.now + .seconds(timeout)
+            }
+            if hasFailed {
+                end = endOfRetries ?? end
+                endOfRetries = end
             }
             guard ContinuousClock.now < end else {
                 throw RegionError(
@@ -52,7 +58,7 @@ struct ClusterTarget: ParsableArguments {
 
     /// Like `follow`, until a cluster that has got a new volume accepts connections.
     func followUntilReady(_ cluster: String) throws -> StatusReport.Cluster? {
-        try follow(cluster) { () throws -> (StatusReport.Cluster?, String) in
+        try follow(cluster) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
             guard let now = try region.clusters().first(where: { $0.id == cluster }) else {
                 throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
             }
@@ -62,7 +68,7 @@ struct ClusterTarget: ParsableArguments {
                     "\(cluster) was stopped before it accepted connections",
                     remedy: "the operation continues when it starts: see `aws rds start-db-cluster`")
             }
-            return (now.isReady ? now : nil, "\(cluster): \(now.progress)")
+            return (now.isReady ? now : nil, "\(cluster): \(now.progress)", now.status == .failed)
         }
     }
 

@@ -57,11 +57,11 @@ struct NewCluster: ParsableArguments {
     /// - Parameter action: the verb for the status message, such as "restored"
     func start(_ target: ClusterTarget, action: String) throws {
         _ = try target.send(ClusterCommand(.ensureInstance, cluster: name, instance: firstInstance))
-        let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String) in
+        let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
             let cluster = try target.region.clusters().first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }
             let isServing = cluster.isReady && cluster.url != nil
-            return (isServing ? cluster : nil, "\(name): \(cluster.progress)")
+            return (isServing ? cluster : nil, "\(name): \(cluster.progress)", cluster.status == .failed)
         }
         if target.json { return try ["cluster": name, "url": made?.url].printJSON() }
         guard let url = made?.shownURL else { return print("\(name) is being \(action): see `borealis status`") }
