@@ -154,11 +154,12 @@ package struct MariaEngine: EngineAdapter {
 
     /// The binlog decides the outcome of transactions left prepared in the volume, but the install program ignores it.
     /// This is therefore an ordinary server, without networking, that exits at the last statement of its init file.
+    /// An event that became due in it would be cut off, and count as executed.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let made = MariaAccounts(
             administrator: settings.superuser, password: settings.password, flavour: server?.server.flavour ?? .mariadb)
         try writeOwn(made.adoption, to: adoptionFile)
-        return launch(mount, more: ["--skip-networking", "--init-file=\(adoptionFile)"])
+        return launch(mount, more: ["--skip-networking", "--event-scheduler=DISABLED", "--init-file=\(adoptionFile)"])
     }
 
     private var adoptionFile: String { "\(settings.directory)/adoption.sql" }
@@ -194,6 +195,8 @@ package struct MariaEngine: EngineAdapter {
         arguments += ["--datadir=\(data)", "--tmpdir=\(temporaryDirectory)"]
         arguments += ["--socket=\(socket)", "--pid-file=\(pidFile)", "--port=\(settings.port)"]
         if let base = baseDirectory { arguments.append("--basedir=\(base)") }
+        // This makes them invalid database names. InnoDB would take such a directory for a redo log, and not start.
+        if !isMySQL { arguments += ["--ignore-db-dirs=ib_logfile1", "--ignore-db-dirs=ib_logfile101"] }
         arguments += more
         return base("/bin/sh", mount, arguments: arguments, output: logFile)
     }

@@ -5,8 +5,9 @@ internal import Glibc
 /// Blocks the writer's commits for a few milliseconds, so that a reader can be mounted between two of them.
 ///
 /// `BACKUP STAGE BLOCK_COMMIT` lets running operations finish and blocks new ones: commits, XA, DDL, account changes,
-/// writes to non-transactional tables. `FLUSH BINARY LOGS` then syncs, so that all of it is durable. At an LSN of this
-/// moment, the binlog and the tables agree. The server releases the hold when the session ends for any reason.
+/// writes to non-transactional tables. `FLUSH ... LOGS` then syncs, so that all of it is durable, even the changes to
+/// sequences that wait in InnoDB's log buffer. At an LSN of this moment, the binlog and the tables agree. The server
+/// releases the hold when the session ends for any reason.
 struct MariaHold {
     /// How many seconds the writer may take to quiesce while other statements queue behind the hold. A long statement
     /// on a non-transactional table is not waited for.
@@ -28,7 +29,7 @@ struct MariaHold {
         let session = try open()
         defer { session.leave() }
         let obstacle = try stop(session)
-        try session.runSyncing("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
+        try session.runSyncing("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS, BINARY LOGS")
         let found = try body()
         if obstacle == nil { try session.run("BACKUP STAGE END") }
         return (found, obstacle)

@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from harness.region import until
 from maria_bank import Bank, check_tables, create, invariants
 from maria_wire import Connection
 
@@ -31,3 +32,21 @@ def test_a_clone_of_a_busy_cluster(make_maria, seed):
         bank.check()
     finally:
         bank.stop()
+
+
+@pytest.mark.long
+def test_an_event_that_is_due_does_not_run_during_a_restore(make_maria):
+    """The server that recovers the files has no network, and would end in the middle of the event."""
+    region = make_maria(arguments=["--no-api", "--set", "event_scheduler=ON"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE d")
+        connection.execute("CREATE TABLE d.runs (is_hidden INT)")
+        connection.execute(
+            "CREATE EVENT d.once ON SCHEDULE AT NOW() + INTERVAL 5 SECOND DO INSERT INTO d.runs VALUES (@@skip_networking)")
+        region.command("backup", "create", "before")
+        until("the event is due", lambda: connection.execute("SELECT * FROM d.runs"))
+    url = json.loads(region.command("backup", "restore", "copy", "--snapshot", "before", "--json").stdout)["url"]
+    with Connection(url) as connection:
+        until("the event has run", lambda: connection.execute("SELECT * FROM d.runs"))
+        assert connection.value("SELECT MAX(is_hidden) FROM d.runs") == "0"

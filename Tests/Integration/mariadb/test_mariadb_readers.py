@@ -360,3 +360,22 @@ def test_the_first_logged_start_of_a_writer_counts_as_a_restart(make_maria):
     kill(cluster["writer"]["pid"])
     await_remounts(region, cluster["readers"])
     region.down()
+
+
+@pytest.mark.long
+def test_a_new_mount_has_the_latest_state_of_a_sequence(make_maria):
+    """Taking a value does not write InnoDB's log."""
+    region = make_maria(arguments=["--no-api", "--readers", "1"])
+    region.up()
+    available(region, 1)
+    state = "SELECT next_not_cached_value FROM d.s"
+    with region.connect() as writer:
+        writer.execute("CREATE DATABASE d")
+        writer.execute("CREATE SEQUENCE d.s NOCACHE")
+        for _ in range(5):
+            writer.execute("SELECT NEXTVAL(d.s)")
+            old = region.cluster()["readers"][0]["pid"]
+            kill(old)
+            until("the reader is back", lambda old=old: available(region, 1)["readers"][0]["pid"] != old)
+            with Connection(available(region, 1)["readers"][0]["url"]) as reader:
+                assert reader.value(state) == writer.value(state)

@@ -6,6 +6,7 @@ import sqlite3
 import pytest
 
 from harness.region import free_port, until
+from maria_wire import ServerError
 
 
 def test_a_missing_program_is_named(make_maria, tmp_path):
@@ -105,3 +106,27 @@ def test_files_of_another_engine_are_refused(make_maria):
     result = region.command("up", "--detach", "--timeout", "10", check=False)
     assert result.returncode != 0
     region.wait_reason("is not a data directory of MariaDB")
+
+
+@pytest.mark.long
+def test_no_database_gets_the_name_of_a_redo_log(make_maria):
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        for name in "ib_logfile1", "ib_logfile101":
+            with pytest.raises(ServerError, match="Incorrect database name"):
+                connection.execute(f"CREATE DATABASE {name}")
+
+
+@pytest.mark.long
+def test_a_clone_that_keeps_failing_ends_its_command(make_maria):
+    """Each attempt changes the progress message."""
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    region.down()
+    region.up("--mariadb-bin", disguised(region, "11.8.1"))
+    region.command("backup", "create", "newer")
+    region.down()
+    region.command("up", "--detach", "--timeout", "5", check=False)
+    said = region.command("backup", "restore", "copy", "--snapshot", "newer", "--timeout", "20", check=False).stderr
+    assert "no progress" in said and "newer than this server" in said
