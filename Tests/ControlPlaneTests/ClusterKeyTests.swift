@@ -102,6 +102,9 @@ import Testing
         #expect(try await status() == [locked, locked])
         let code = await refusal("ModifyDBCluster", ["DBClusterIdentifier": "c", "BackupRetentionPeriod": 3])
         #expect(code == "InvalidDBClusterStateFault")
+        try await fixture.keeper.update { $0.clusters["c"]?.status = .resettingMasterCredentials }
+        #expect(try await status() == [locked, locked])
+        try await fixture.keeper.update { $0.clusters["c"]?.status = .available }
         // As on AWS, the user starts the cluster once the key is usable again.
         _ = try await fixture.perform("StartDBCluster", ["DBClusterIdentifier": "c"])
         await plane.lock(false)

@@ -31,6 +31,31 @@ import Testing
         fixture.keeper.state.events.values.filter { $0.event == "RDS-EVENT-\(number)" }
     }
 
+    @Test(.mustEnd) func `a name is taken before its cluster or instance is adopted`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        let unaware = try await ServiceFixture(plane: plane)
+        let cluster = await #expect(throws: AWSError.self) {
+            try await unaware.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        }
+        #expect(cluster?.code == "DBClusterAlreadyExistsFault")
+        _ = try await unaware.perform("CreateDBCluster", ServiceFixture.cluster("d"))
+        let instance = await #expect(throws: AWSError.self) {
+            try await unaware.perform("CreateDBInstance", ServiceFixture.instance("i", "d"))
+        }
+        #expect(instance?.code == "DBInstanceAlreadyExists")
+    }
+
+    @Test(.mustEnd) func `a reader that is not adopted yet stops with its cluster`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        await plane.addReader("j", to: "c")
+        _ = try await fixture.perform("StopDBCluster", ["DBClusterIdentifier": "c"])
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
+        #expect(fixture.keeper.state.instances["j"]?.status == .stopped)
+        #expect(try await plane.observe().flatMap(\.readers).map(\.isAvailable) == [false])
+    }
+
     @Test(.mustEnd) func `a proxy whose target is swapped between two passes is restarted`() async throws {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
         for cluster in ["c", "d"] {

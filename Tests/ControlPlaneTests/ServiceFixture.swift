@@ -61,7 +61,11 @@ struct ServiceFixture {
     /// - Parameters:
     ///   - postgres: the installed versions, the default first
     ///   - binaries: the directory of an engine's programs
-    init(postgres: [String] = ["15.14"], binaries: (EngineKind) throws -> String = { _ in "/none" }) async throws {
+    ///   - plane: the one that the service itself asks
+    init(
+        postgres: [String] = ["15.14"], binaries: (EngineKind) throws -> String = { _ in "/none" },
+        plane: ScriptedPlane = ScriptedPlane()
+    ) async throws {
         keeper = try await StateKeeper(store: store)
         offers =
             try postgres.map { EngineOffer(kind: .postgres, version: $0, binaries: try binaries(.postgres)) }
@@ -70,7 +74,7 @@ struct ServiceFixture {
             keeper: keeper, offers: offers, account: account, secrets: secrets,
             logs: InstanceLogs(directory: "/none", plane: ScriptedPlane()),
             authority: CertificateFacts(thumbprint: "", validFrom: 0, validTill: 0), topics: try TopicFile(path: nil),
-            keys: keys, plane: ScriptedPlane())
+            keys: keys, plane: plane)
         ec2 = EC2Service(keeper: keeper, account: account)
         callers = Callers(
             keeper: keeper, keys: try AccessKeyFile(AccessKeys.make(endpoint: "http://127.0.0.1")), account: account,

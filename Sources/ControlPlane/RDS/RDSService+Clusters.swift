@@ -74,11 +74,11 @@ extension RDSService {
         return cluster
     }
 
+    private var clusterExists: AWSError { fault("DBClusterAlreadyExistsFault", "DB Cluster already exists") }
+
     /// Throws if a new cluster's name already stands for another, if only as its resource ID, or the quota is reached.
     func checkRoom(for record: ClusterRecord, in state: DesiredState) throws(AWSError) {
-        guard (try? cluster(record.id, in: state)) == nil else {
-            throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
-        }
+        guard (try? cluster(record.id, in: state)) == nil else { throw clusterExists }
         guard state.clusters.count < Quota.clusters else {
             throw fault("DBClusterQuotaExceededFault", "The quota of \(Quota.clusters) DB clusters is reached.")
         }
@@ -93,6 +93,7 @@ extension RDSService {
     func add(
         _ cluster: ClusterRecord, joining global: GlobalClusterRecord? = nil, managesPassword: Bool = false
     ) async throws -> AWSValue {
+        guard await !unadoptedNames().clusters.contains(cluster.id) else { throw clusterExists }
         let joining = GlobalRequest.join(region: account.region, cluster: cluster.id)
         if let global, global.decider != account.region { _ = try await decide(joining, about: global) }
         return try await update { state in

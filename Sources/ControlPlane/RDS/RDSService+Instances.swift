@@ -43,6 +43,7 @@ extension RDSService {
         try refuseClusterProperties(input)
         try await checkKey(of: cluster(clusterName, in: state))
         let input = try await checkingInsights(input, of: engine.kind)
+        let unadopted = await unadoptedNames().instances
         return try await update { state in
             let cluster = try cluster(clusterName, in: state)
             guard cluster.engine == engine.kind else {
@@ -51,7 +52,7 @@ extension RDSService {
                         + "cluster (\(cluster.engine.awsName)).")
             }
             let offer = try self.offer(for: cluster, version: version)
-            guard (try? instance(id, in: state)) == nil else {
+            guard (try? instance(id, in: state)) == nil, !unadopted.contains(id) else {
                 throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
             }
             guard

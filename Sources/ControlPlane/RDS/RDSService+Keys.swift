@@ -57,7 +57,8 @@ extension ClusterRecord {
     /// The status of the cluster or one of its instances, as shown to clients.
     func shown(_ status: ResourceStatus) -> String {
         if status == .creating, needsPrimary, globalCluster == nil { return "failed" }
-        return isLocked == true && status == .available
+        // The other two wait for an engine.
+        return isLocked == true && [.available, .rebooting, .resettingMasterCredentials].contains(status)
             ? "inaccessible-encryption-credentials-recoverable" : status.rawValue
     }
 }

@@ -112,9 +112,11 @@ extension DesiredState {
         guard cluster.status != .creating else { return }
         let known = members(of: cluster.id)
         // One that holds up a deletion is only listed: its cluster may be a newer one of the same name.
-        let added = cluster.status == .available || cluster.status == .deleting ? found.instanceIDs : []
+        let added = [.available, .stopping, .deleting].contains(cluster.status) ? found.instanceIDs : []
         for id in added where instances[id] == nil && !known.contains(where: { $0.planeID == id }) {
             instances[id] = Reconciler.record(of: id, found, cluster, offer, account)
+            // `StopDBCluster` did not know it yet.
+            if cluster.status == .stopping { instances[id]?.status = .stopping }
             tellEndpoints(of: id)
         }
         // The step of an instance that is being deleted removes its record.
