@@ -307,6 +307,9 @@ def test_ordinary_user(make_region, public_program):
         assert owner == os.stat(region.directory).st_uid != 0
         answer = command("volume", "replace", "a1", "--json")
         assert answer.returncode == 0, answer.stderr
+        if os.geteuid() == 0:
+            # Root would load the account's shim.
+            assert "another account" in region.command("volume", "open", check=False).stderr
     finally:
         command("down")
     assert region.supervisor() is None
@@ -314,6 +317,11 @@ def test_ordinary_user(make_region, public_program):
         for how in [["--detach"], []]:
             refuse(region, *how, says="belongs to nobody")
         assert all(file.lstat().st_uid == owner for file in region.directory.rglob("*"))
+        # The error's advice.
+        subprocess.run(["chown", "-R", "root:", region.directory], check=True)
+        region.up()
+        with region.connect() as connection:
+            assert connection.execute("SELECT count(*) FROM t").fetchone() == (1000,)
 
 
 @pytest.mark.long

@@ -63,6 +63,10 @@ package struct AdminClient: Sendable {
     private func exchange(
         _ request: AdminRequest, on socket: LineSocket, _ intermediate: (AdminReply) throws -> Void
     ) throws -> AdminReply {
+        // The reply would make this process load a library and run a program of the other account's choice.
+        if request.command == .mount, socket.peerAccount != geteuid() {
+            throw RegionError("the region belongs to another account", remedy: "run the command as that account")
+        }
         var request = request
         if case .host(let line, let role) = place { request = try line.addressed(request, to: role) }
         socket.writeLine(try JSONEncoder().encode(request))

@@ -67,6 +67,14 @@ final class LineSocket {
         }
     }
 
+    /// The user id of the other side's process, if that is on this machine: `SO_PEERCRED` in unix(7).
+    var peerAccount: uid_t? {
+        guard case .local(let descriptor) = stream else { return nil }
+        var peer: (pid: pid_t, uid: uid_t, gid: gid_t) = (0, 0, 0)
+        var length = socklen_t(MemoryLayout.size(ofValue: peer))
+        return getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 ? peer.uid : nil
+    }
+
     /// The next line without its newline. Nil at the end of the stream, on timeout, or if the line is too long.
     func readLine() -> Data? {
         var chunk = [UInt8](repeating: 0, count: 65536)
