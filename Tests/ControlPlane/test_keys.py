@@ -150,6 +150,8 @@ def test_a_cluster_under_a_key(own):
     # A running cluster continues without its master key, but cannot restart.
     kms.disable_key(KeyId=key["KeyId"])
     refused(rds.reboot_db_instance, "KMSKeyNotAccessibleFault", DBInstanceIdentifier=f"{name}-1")
+    with pytest.raises(Failed, match="is disabled"):
+        region.command("failover", name)
     assert ask(own, name, "SELECT count(*) FROM t") == 1000
     restart(own)
     assert state(region, name)["status"] == "locked" and "is disabled" in state(region, name)["reason"]

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from harness.cluster import wait_all
-from harness.lan import ADDRESSES, NAME, ip, machines_on_network, network, set_link
+from harness.lan import ADDRESSES, LAN, NAME, ip, machines_on_network, network, set_link
 from harness.region import kill, until
 
 
@@ -69,3 +69,27 @@ def test_a_supervisor_that_wakes_up_superseded_becomes_a_host(lan, make_region):
     new = machines.agreed_supervisor()
     new.wait_nodes("up")
     wait_all(new, 2)
+
+
+@pytest.mark.long
+def test_a_supervisor_that_was_just_cut_off_reports_no_new_key(lan, make_region):
+    """Its successor's key ring would replace its own."""
+    machines = machines_on_network(make_region, "--take-over-after", 0)
+    machines.region.command("volume", "rotate-key")
+    set_link("a", "down")
+    try:
+        said = machines.region.command("volume", "rotate-key", check=False).stderr
+    finally:
+        set_link("a", "up")
+    assert "no other machine has confirmed" in said or "are unreachable" in said
+
+
+@pytest.mark.long
+def test_a_client_that_was_told_of_another_machine_is_corrected(lan, make_region):
+    """As if the machine of a former supervisor had answered its ARP request. A start announces only three times."""
+    machines = machines_on_network(make_region, "--network", f"{LAN}.224/28")
+    [address] = (found["networkHost"] for found in machines.region.cluster()["endpoints"] if found["kind"] == "writer")
+    wrong = "02:00:00:00:00:01"
+    for _ in range(4):
+        ip("neigh", "replace", address, "lladdr", wrong, "nud", "stale", "dev", NAME)
+        until("the address is announced", lambda: wrong not in ip("neigh", "show", address), 20)

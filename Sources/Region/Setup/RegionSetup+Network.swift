@@ -119,13 +119,10 @@ extension RegionSetup {
         try metadata.set(Self.routeSetting, to: "\(network)")
     }
 
-    /// Announces that the assigned addresses now belong to this machine. Repeats, because packets can be lost.
+    /// Announces that the assigned addresses belong to this machine.
     func announceNetwork() {
         guard let network, network.count > 1, let hosts = try? Set(metadata.networkHosts().values) else { return }
-        for _ in 1...3 {
-            for host in hosts { _ = bx_announce_address(host) }
-            sleep(1)
-        }
+        for host in hosts { _ = bx_announce_address(host) }
     }
 
     /// Undoes `openNetwork`.

@@ -113,6 +113,8 @@ package struct ClusterCommand: Codable, Sendable {
     package var mustExist: Bool?
     /// If true, `ensureCluster` and `ensureInstance` refuse a name that is taken, perhaps by a concurrent command.
     package var mustBeNew: Bool?
+    /// Refuses a failover if the master key would keep the former writer from restarting as a reader.
+    package var mustKeepWriter: Bool?
     /// If true, `removeInstance` keeps the stopped instance until its activity has been fetched.
     package var awaitsActivity: Bool?
     package var settings: [String: String]?

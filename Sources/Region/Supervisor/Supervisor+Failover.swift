@@ -45,6 +45,7 @@ extension Supervisor {
                 )
             }
         }
+        if command.mustKeepWriter == true, let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
         let eligible: Set = command.instance.map { [$0] } ?? Set(records.map(\.id)).subtracting(command.avoided ?? [])
         let policy = FailoverPolicy(
             members: records.map(member).filter { $0.id == writer || eligible.contains($0.id) }, writer: writer)

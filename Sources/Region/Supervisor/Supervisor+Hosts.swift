@@ -101,6 +101,16 @@ extension Supervisor {
         !Succession.isEnough(hosts.count - 1) || Succession.isEnough(hosts.values.count { $0.contact != nil })
     }
 
+    /// Announces the network's addresses three times, because packets can be lost. A region on several machines goes on
+    /// with it: the machine of a former supervisor answers ARP requests for them too, if that was cut off or killed.
+    func claimNetwork() {
+        for round in 0... {
+            guard !isEnding, !isDeposed, round < 3 || !hosts.isEmpty else { return }
+            if round < 3 || isInCharge { setup.announceNetwork() }
+            sleep(round < 3 ? 1 : 2)
+        }
+    }
+
     /// A host's storage nodes serve before its metadata is compared. If this machine's is an older copy, an engine here
     /// could meanwhile commit to a volume that its cluster has left. A machine with two zones commits without its host.
     static func instanceObstacle(among lines: [HostLine]) -> String? {

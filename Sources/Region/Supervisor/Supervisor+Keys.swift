@@ -12,6 +12,7 @@ internal import VolumeDriver
 /// Master key maintenance. Only the supervisor changes the key ring; other processes send requests or read the file.
 extension Supervisor {
     private static let pauseSeconds: UInt32 = 60
+    private static let copyPatience: Duration = .seconds(10)
 
     /// Rotates the keys that have automatic rotation, until the region stops.
     func watchKeys() {
@@ -68,6 +69,18 @@ extension Supervisor {
         guard emit(.progress("the key ring is up to date")) else { throw RegionError.disconnected }
     }
 
+    /// Waits until no successor could lack a key that was just made. `isInCharge` takes seconds to notice a partition.
+    func awaitKeyringCopy() throws {
+        guard Succession.isEnough(hosts.count - 1) else { return }
+        try? setup.saveCopies()
+        waitUntil(timeout: Self.copyPatience) { isMetadataCopied }
+        guard isMetadataCopied else {
+            throw KeyRefusal(
+                .wrongState,
+                "no other machine has confirmed the new key, so a takeover would lose it: see `borealis status`")
+        }
+    }
+
     func answer(_ command: KeyCommand, emit: (AdminReply) -> Bool) throws -> KeyAnswer {
         switch command {
         case .create: try checkNewKey()
@@ -81,11 +94,13 @@ extension Supervisor {
             do { try rewrapKeys() } catch {
                 logger.error("cannot re-encrypt secrets with the new master key", metadata: ["error": "\(error)"])
             }
+            try awaitKeyringCopy()
+        case .create: try awaitKeyringCopy()
         case .change:
             // Key state determines which instances may start. An unlocked instance is found missing and then started.
             try setup.writeRoles()
             clusterNews.signal()
-        case .describe, .use, .create, .setAlias, .removeAlias, .seal, .open: break
+        case .describe, .use, .setAlias, .removeAlias, .seal, .open: break
         }
         return answer
     }

@@ -13,7 +13,9 @@ extension Supervisor {
         case .status: reply.region = try status(isBrief: request.isBrief == true)
         case .stop:
             isDownRequested.store(true, ordering: .releasing)
-            reply.incompleteSnapshots = backups.state.withLock { $0.requests.keys.sorted() }
+            reply.incompleteSnapshots = backups.state.withLock {
+                $0.requests.filter { $1.trouble == nil }.keys.sorted()
+            }
             reply.silentZones = hosts.filter { $0.value.contact == nil }.keys.sorted()
             SignalWaiter.requestStop()
         case .leave:
@@ -35,6 +37,7 @@ extension Supervisor {
             try checkRotation(emit: emit)
             let version = try setup.keyring.rotate()
             try rewrapKeys()
+            try awaitKeyringCopy()
             reply.note = """
                 the region's master key is now at version \(version); all secrets were re-encrypted with it, so \
                 older copies of the key ring cannot decrypt them: back up \(directory.keyring) again

@@ -234,7 +234,7 @@ package final class Supervisor: Sendable {
         }
         try startKeepers()
         for keeper in volumeKeepers { watchProcess(keeper) }
-        startThread("network") { [setup] in setup.announceNetwork() }
+        startThread("network") { [self] in claimNetwork() }
         startThread("clusters") { [self] in watchClusters() }
         startThread("creation") { [self] in watchCreation() }
         startThread("removals") { [self] in watchRemovals() }

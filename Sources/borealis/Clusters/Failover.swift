@@ -36,6 +36,7 @@ struct Failover: ParsableCommand {
         let reader = try target.map { try ClusterChoice.instance($0, in: [found]) }
         var command = ClusterCommand(.failover, cluster: found.id, instance: reader)
         command.reason = "requested by the operator"
+        command.mustKeepWriter = true
         let began = ContinuousClock.now
         let new = try common.send(command).required(\.instance, "writer")
         let url = try common.wait(for: new, in: found.id) { cluster in
