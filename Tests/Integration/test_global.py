@@ -84,6 +84,25 @@ def test_a_switchover_loses_nothing(regions, committer):
         assert connection.execute("SELECT slot_name FROM pg_replication_slots").fetchall() == []
 
 
+@pytest.mark.long
+def test_a_copy_of_a_secondary_has_the_commits_since_a_switchover(regions):
+    """Until its next restartpoint, a secondary's control file names the old timeline."""
+    home = regions.by_name[HOME]
+    regions.switch_over(HOME)
+    regions.switch_over(AWAY)
+    with regions.connect(AWAY) as connection:
+        connection.execute("INSERT INTO heard (n) VALUES (-4)")
+    regions.wait_same()
+    cluster = regions.status(HOME)["id"]
+    home.command("backup", "create", "switched", "--cluster", cluster)
+    with home.opened(arguments=["--cluster", cluster]) as url, psycopg.connect(url) as connection:
+        assert -4 in Committer.numbers(connection)
+    url = json.loads(home.command("backup", "restore", "switched", "--snapshot", "switched", "--json").stdout)["url"]
+    with psycopg.connect(url) as connection:
+        assert -4 in Committer.numbers(connection)
+    home.command("instance", "add", "--cluster", "switched")
+
+
 def test_a_lost_region_is_replaced_and_comes_back_as_a_secondary(regions, committer):
     away = regions.by_name[AWAY]
     late = Committer([regions.url(AWAY)], first=10**6)

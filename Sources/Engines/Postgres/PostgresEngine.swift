@@ -275,11 +275,11 @@ package struct PostgresEngine: EngineAdapter {
         // The volume's files can only be read through the shim, so a script determines the limits that the server
         // needs.
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
-        let isGlobal = settings.replication?.isPrimary != nil
+        let isCopy = !statements.isEmpty || settings.isPassive == true
+        let standing = isCopy ? "copy" : settings.replication?.isPrimary != nil ? "global" : ""
         var arguments = [
             "-c", Self.startScript, data, settings.binaries, limits.joined(separator: " "), statements,
-            configuration.resetsAlterSystem ? "reset" : "", isGlobal && statements.isEmpty ? "global" : "",
-            "\(settings.binaries)/postgres",
+            configuration.resetsAlterSystem ? "reset" : "", standing, "\(settings.binaries)/postgres",
         ]
         arguments += mode + ["-D", data]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }
@@ -287,8 +287,9 @@ package struct PostgresEngine: EngineAdapter {
     }
 
     /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
-    /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` whether the server may have been a
-    /// secondary cluster's, and the rest its command line. `$3` to `$5` may be empty.
+    /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` is `global` if the server may have been a
+    /// secondary cluster's and `copy` if it runs on a copy of the files, and the rest is its command line. `$3` to `$5`
+    /// may be empty.
     ///
     /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
     /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
@@ -298,6 +299,9 @@ package struct PostgresEngine: EngineAdapter {
     /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
     /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
     /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
+    ///
+    /// For a while after a switchover, a secondary's pg_control still names the old timeline. Crash recovery of a copy
+    /// would end there and lose the later commits. Archive recovery follows the history files in pg_wal instead.
     ///
     /// There are statements to run only for files restored from a backup. Their replication slots have no consumers:
     /// the retained WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are
@@ -313,8 +317,8 @@ package struct PostgresEngine: EngineAdapter {
     /// The server's command line is not recorded. `pg_ctl restart` would run it without the shim, at the instance's
     /// address, and its commits would never reach the volume.
     private static let startScript = """
-        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ -z "$5" ]; } || exit
-        limits=$2 statements=$3 reset=$4 global=$5
+        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ "$5" != global ]; } || exit
+        limits=$2 statements=$3 reset=$4 standing=$5
         shift 5
         [ -h "$0/postmaster.opts" ] || { rm -f "$0/postmaster.opts"; ln -s /dev/null "$0/postmaster.opts"; }
         [ ! -s "$0/standby.signal" ] ||
@@ -322,7 +326,12 @@ package struct PostgresEngine: EngineAdapter {
             exit \(awaitsCheckpoint)
         if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
         case $facts in
-            *'in archive recovery'* | *'shut down in recovery'*) [ -z "$global" ] || : >"$0/standby.signal" ;;
+            *'in archive recovery'* | *'shut down in recovery'*)
+                [ "$standing" != global ] || : >"$0/standby.signal"
+                if [ "$standing" = copy ] && ls "$0"/pg_wal/*.history >/dev/null 2>&1; then
+                    : >"$0/recovery.signal" || exit
+                    set -- "$@" -c restore_command=false -c hot_standby=off -c recovery_min_apply_delay=0
+                fi ;;
         esac
         [ -z "$reset" ] || [ ! -s "$0/postgresql.auto.conf" ] || mv "$0/postgresql.auto.conf" "$0/postgresql.auto.conf.old"
         for limit in $limits; do
@@ -342,7 +351,7 @@ package struct PostgresEngine: EngineAdapter {
             fi
         done
         ours='^(primary_|recovery_target|promote_trigger_file)'
-        if [ -e "$0/standby.signal" ] && grep -Eqs "$ours" "$0/postgresql.auto.conf"; then
+        if { [ -e "$0/standby.signal" ] || [ -e "$0/recovery.signal" ]; } && grep -Eqs "$ours" "$0/postgresql.auto.conf"; then
             sed -Ei "/$ours/d" "$0/postgresql.auto.conf"
         fi
         [ -z "$statements" ] || exec "$@" template0 <"$statements"
