@@ -45,12 +45,13 @@ def test_a_reader_starts_and_follows(region):
     assert is_replicated(region, 2)
 
 
-def test_readers_keep_their_account(region):
+@pytest.mark.parametrize("change", ["PASSWORD 'another'", pytest.param("VALID UNTIL '2020-01-01'", marks=pytest.mark.long)])
+def test_readers_keep_their_account(region, change):
     """As when another cluster's roles are restored."""
     with region.connect() as connection:
-        connection.execute("ALTER ROLE rdsrepladmin PASSWORD 'another'")
+        connection.execute(f"ALTER ROLE rdsrepladmin {change}")
         connection.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
-    assert is_replicated(region, 3)
+    assert is_replicated(region, 3 if "PASSWORD" in change else 30)
 
 
 def test_a_reader_that_is_promoted_by_hand_is_a_reader_again(region):
@@ -94,6 +95,32 @@ def test_a_default_role_does_not_stop_the_heartbeat(own):
             beats.add(connection.execute("SELECT pg_last_xact_replay_timestamp()").fetchone())
             return len(beats) > 3
         until("heartbeats arrive", is_beating, 60)
+
+
+@pytest.mark.long
+def test_readers_and_failovers_outlast_the_master_users_superuser_attribute(own):
+    """As when the roles of an RDS cluster are restored."""
+    own.command("instance", "add")
+    with own.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        connection.execute("ALTER ROLE postgres NOSUPERUSER CREATEROLE CREATEDB NOREPLICATION NOBYPASSRLS")
+    own.command("failover")
+    assert is_replicated(own, 2)
+    # A reader that seems to have no stream is remounted after 10 s, which would end this session.
+    with reader(own) as connection:
+        [start] = connection.execute("SELECT now()").fetchone()
+        is_later = "SELECT pg_last_xact_replay_timestamp() > %s + interval '15s'"
+        until("heartbeats keep arriving", lambda: connection.execute(is_later, [start]).fetchone()[0], 60)
+
+
+@pytest.mark.long
+def test_a_default_encoding_does_not_hide_sessions(own):
+    with connect_as_other_superuser(own) as connection:
+        connection.execute("ALTER ROLE postgres SET client_encoding = LATIN1")
+        connection.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'borealis'")
+        connection.pgconn.send_query('SELECT pg_sleep(60) AS "日本"'.encode())
+        until("the statement is shown", lambda: "日本" in own.command("top", "--seconds", 1, check=False).stdout, 30)
+        connection.close()
 
 
 @pytest.mark.long

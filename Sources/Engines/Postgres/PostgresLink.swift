@@ -25,6 +25,8 @@ package final class PostgresLink: EngineLink {
         "default_transaction_isolation": "read committed",
         // Waiting for a client's lock would look like an unresponsive engine.
         "lock_timeout": "1s",
+        // No conversion: one would fail on other clients' statements.
+        "client_encoding": "SQL_ASCII",
     ]
 
     /// Nil once closed.
@@ -73,13 +75,17 @@ package final class PostgresLink: EngineLink {
 
     /// Checks the role each time: a user may have changed it, for example by restoring another cluster's roles.
     package func admitReaders(_ account: ReplicationAccount) throws {
+        // The roles of an RDS cluster take SUPERUSER from the master user. Readers can go on with the role as it is.
+        guard try query("SELECT rolsuper FROM pg_roles WHERE rolname = current_user") == ["t"] else { return }
+        let isUsable = "rolcanlogin AND rolreplication AND rolconnlimit < 0 AND rolvaliduntil = 'infinity'"
         let role = "FROM pg_authid WHERE rolname = \(Self.literal(account.user))"
-        let found = try query("SELECT CASE WHEN rolcanlogin AND rolreplication THEN rolpassword END \(role)")
+        let found = try query("SELECT CASE WHEN \(isUsable) THEN rolpassword END \(role)")
         if let admitted, admitted.account == account, found == [admitted.verifier] { return }
         // The engine may log the statement.
         let verifier = PostgresEngine.passwordVerifier(of: account.password)
         let (name, password) = (Self.identifier(account.user), Self.literal(verifier))
-        try query("\(found.isEmpty ? "CREATE" : "ALTER") ROLE \(name) LOGIN REPLICATION PASSWORD \(password)")
+        let attributes = "LOGIN REPLICATION CONNECTION LIMIT -1 VALID UNTIL 'infinity' PASSWORD \(password)"
+        try query("\(found.isEmpty ? "CREATE" : "ALTER") ROLE \(name) \(attributes)")
         admitted = (account, verifier)
     }
 
@@ -121,11 +127,12 @@ package final class PostgresLink: EngineLink {
         hasDroppedSlots = true
     }
 
+    /// A master user without SUPERUSER sees only whether there is a WAL receiver, not its status.
     package func replicaState() throws -> ReplicaState {
         let row = try query(
             """
             SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::bigint,
-                (SELECT status FROM pg_stat_wal_receiver),
+                (SELECT coalesce(status, 'streaming') FROM pg_stat_wal_receiver),
                 EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'),
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
                 CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END
