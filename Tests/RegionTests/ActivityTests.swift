@@ -154,6 +154,7 @@ import Testing
                 "20261220 14:03:00,vm,app,10.0.0.9,6,0,FAILED_CONNECT,,,1045",
                 // The region's own sessions are skipped, but attempts to impersonate it are not.
                 "20261220 14:03:00,vm,borealis,localhost,7,0,CONNECT,,,0",
+                "20261220 14:03:00,vm,borealis_link,localhost,7,1,QUERY,,'UPDATE mysql.borealis_heartbeat',1205",
                 "20261220 14:03:00,vm,borealis,10.0.0.9,8,0,FAILED_CONNECT,,,1045",
                 "what nobody understands",
             ])

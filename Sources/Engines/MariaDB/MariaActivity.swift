@@ -42,7 +42,8 @@ struct MariaActivity: ActivityReader {
             return text.add(event, of: server)
         }
         let code = String(fields[8][fields[8].index(after: comma)...])
-        guard !isOwn(user: fields[2], host: fields[3], code: code) else { return }
+        let isLoggedIn = code == "0" || fields[6] == "QUERY"
+        if isLoggedIn, isOwn(user: fields[2], host: fields[3]) { return }
         latestTime = Self.time(fields[0]) ?? latestTime
         event.time = latestTime
         (event.user, event.host, event.session) = (fields[2], fields[3], fields[4])
@@ -57,10 +58,9 @@ struct MariaActivity: ActivityReader {
     func skip() {}
     func finish(into text: inout ActivityText) {}
 
-    /// Whether the session is the region's own, over the local socket, or a reader's. A failed login is neither.
-    private func isOwn(user: String, host: String, code: String) -> Bool {
-        guard code == "0" else { return false }
-        return user == replicationUser
+    /// Whether the session is the region's own, over the local socket, or a reader's.
+    private func isOwn(user: String, host: String) -> Bool {
+        user == replicationUser
             || host == "localhost" && [MariaAccounts.watcher, MariaReplication.link].contains(user)
     }
 
