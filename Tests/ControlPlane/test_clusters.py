@@ -251,11 +251,21 @@ def test_no_password_is_sent_to_an_engine_with_a_foreign_certificate(api, engine
 
 
 def test_a_lost_master_password_can_be_reset(api, postgres):
-    """The password was changed in SQL, so the region does not know it, but can still set a new one."""
-    ask(api, postgres, "ALTER ROLE app PASSWORD 'forgotten'")
+    """The password was changed and expired in SQL, so the region does not know it, but can still set a new one."""
+    ask(api, postgres, "ALTER ROLE app PASSWORD 'forgotten' VALID UNTIL '2020-01-01'")
     api.rds.modify_db_cluster(DBClusterIdentifier=postgres, MasterUserPassword=PASSWORD, ApplyImmediately=True)
     api.wait("db_cluster_available", DBClusterIdentifier=postgres)
     assert ask(api, postgres, "SELECT 1") == 1
+
+
+@pytest.mark.long
+def test_a_password_change_says_that_it_waits_for_a_locked_account(api, maria):
+    with connect(api, maria) as connection, connection.cursor() as cursor:
+        cursor.execute("ALTER USER CURRENT_USER ACCOUNT LOCK")
+        api.rds.modify_db_cluster(DBClusterIdentifier=maria, MasterUserPassword=PASSWORD, ApplyImmediately=True)
+        until("there is an event", lambda: any("unlock the account" in text for text in api.messages(maria, "db-cluster")))
+        cursor.execute("ALTER USER CURRENT_USER ACCOUNT UNLOCK")
+    api.wait("db_cluster_available", DBClusterIdentifier=maria)
 
 
 @pytest.mark.long

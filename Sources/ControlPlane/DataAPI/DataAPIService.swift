@@ -124,7 +124,7 @@ struct DataAPIService: AWSService {
 
     private static func generated(_ result: SQLResult) -> AWSValue {
         guard let number = result.generated else { return [] }
-        return [["longValue": .integer(Int64(clamping: number))]]
+        return [Int64(exactly: number).map { ["longValue": .integer($0)] } ?? ["stringValue": .string("\(number)")]]
     }
 
     // MARK: - Statements

@@ -145,7 +145,8 @@ package final class DataAPISessions: Sendable {
         Task { try? await Blocking.run { session.end() } }
         throw Self.fault(
             "StatementTimeoutException",
-            "Request timed out. The statement was stopped; set continueAfterTimeout to let it keep running.")
+            "Request timed out. The statement is being stopped, but a commit that had begun may still take effect: "
+                + "check before you retry. Set continueAfterTimeout to let a statement keep running.")
     }
 
     private func enter() throws {

@@ -97,6 +97,11 @@ struct EngineSession: Sendable {
     /// this machine and can be given the password again through its socket.
     func accepts(password: String) -> Bool { (try? run("SELECT 1;", password: password)) != nil }
 
+    /// Whether MariaDB has refused the master user: a wrong or expired password, or a locked account.
+    static func isRefusal(_ error: any Error) -> Bool {
+        [1045, 1820, 1862, 3118, 4151].contains { "\(error)".contains("ERROR \($0) ") }
+    }
+
     /// Creates a database if it does not exist.
     func ensureDatabase(_ name: String) throws {
         switch kind {
@@ -122,16 +127,18 @@ struct EngineSession: Sendable {
         switch kind {
         case .postgres:
             let verifier = Self.literal(PostgresEngine.passwordVerifier(of: password))
-            try run("ALTER ROLE \(PostgresLink.identifier(user)) PASSWORD \(verifier);")
+            let expired = try run("SELECT 1 FROM pg_roles WHERE rolname = current_user AND rolvaliduntil < now();")
+            let renewal = expired.isEmpty ? "" : " VALID UNTIL 'infinity'"
+            try run("ALTER ROLE \(PostgresLink.identifier(user)) PASSWORD \(verifier)\(renewal);")
         case .mariadb:
             // The health check account shares the password. The master user is changed last, because
-            // `accepts(password:)` tests that account.
+            // `accepts(password:)` tests that account. `ALTER USER` ignores the lock timeout, and holds up the reconciler.
             let proof =
                 MariaEngine.passwordHash(of: password, binaries: offer.binaries)
                 .map { "VIA mysql_native_password USING \(Self.literal($0))" } ?? "BY \(Self.literal(password))"
             try run(
                 """
-                SET sql_mode = 'NO_BACKSLASH_ESCAPES';
+                SET sql_mode = 'NO_BACKSLASH_ESCAPES' /*M!, max_statement_time = \(Self.lockSeconds) */;
                 ALTER USER IF EXISTS '\(MariaEngine.watcher)'@'localhost' IDENTIFIED \(proof);
                 ALTER USER \(Self.literal(user))@'%' IDENTIFIED \(proof);
                 """)

@@ -110,6 +110,12 @@ struct EventKind: Sendable {
             "The database activity stream receives no records until its key can be used: \(reason)")
     }
 
+    /// AWS has no dedicated event for this.
+    static let passwordChangeWaits = EventKind(
+        "0354", "failure",
+        "The master password cannot be changed until the master user can log in. In SQL, unlock the account and set "
+            + "its password to the old or the new value.")
+
     static func restoreFailed(_ reason: String) -> EventKind {
         EventKind("0354", "failure", "The DB cluster cannot be created; the restore will be retried: \(reason)")
     }

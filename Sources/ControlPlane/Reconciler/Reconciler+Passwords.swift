@@ -43,7 +43,10 @@ extension Reconciler {
             guard found?.writer?.isPaused == true else { return }
             return try await plane.ensureInstance(spec(writer, cluster, isRunning: true))
         }
-        try await givePassword(of: cluster, session)
+        do { try await givePassword(of: cluster, session) } catch {
+            if EngineSession.isRefusal(error) { try await noteTrouble(.passwordChangeWaits, of: cluster) }
+            throw error
+        }
         try await settle(cluster, .available, event) { $0.password = nil }
     }
 
