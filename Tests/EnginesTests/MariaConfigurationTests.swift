@@ -162,6 +162,7 @@ import Testing
         #expect(
             "\(GTIDPosition("0-1-7,4000000001-8-1,4000000003-9-5").skippingIdle(of: source))"
                 == "0-1-7,4000000001-8-2,4000000002-8-1,4000000003-9-5")
+        #expect("\(GTIDPosition("4000000002-8-6").skippingIdle(of: source))" == "4000000001-8-2,4000000002-8-1")
     }
 
     @Test(arguments: ["replicate_ignore_db=shop", "replicate-wild-do-table=a.%", "gtid_domain_id=4000000000"])

@@ -28,13 +28,11 @@ package struct GTIDPosition: Sendable, CustomStringConvertible {
     /// Whether the newest transaction of some domain is that server's.
     func ends(with server: Int) -> Bool { newest.values.contains { $0.server == server } }
 
-    /// Advances the idle domains to the source's position. The source would refuse to replicate if it had purged those
-    /// transactions from its binlog.
+    /// Moves the idle domains to the source's position. The source would refuse to replicate from an earlier one that
+    /// it has purged, and from a later one: a former primary may log a `FLUSH` after its successor has taken over.
     package func skippingIdle(of source: GTIDPosition) -> GTIDPosition {
         var position = self
-        position.newest.merge(source.newest.filter { $0.key >= Self.firstIdleDomain }) {
-            $0.number > $1.number ? $0 : $1
-        }
+        position.newest.merge(source.newest.filter { $0.key >= Self.firstIdleDomain }) { $1 }
         return position
     }
 }

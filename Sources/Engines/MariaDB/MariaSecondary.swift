@@ -36,7 +36,11 @@ struct MariaSecondary {
         }
         try session.run("STOP SLAVE")
         let start = try session.position("gtid_binlog_pos").skippingIdle(of: theirs)
-        try session.runSyncing("SET GLOBAL gtid_slave_pos = '\(start)'")
+        // Strict mode refuses a position before the server's own last statement, even in an idle domain.
+        try session.run("SET GLOBAL gtid_strict_mode = 0")
+        let outcome = Result { try session.runSyncing("SET GLOBAL gtid_slave_pos = '\(start)'") }
+        try session.run("SET GLOBAL gtid_strict_mode = 1")
+        try outcome.get()
         try session.run(MariaReplication.following(source, as: account, authority: authority))
         try session.run("START SLAVE")
         told = source

@@ -3,11 +3,13 @@
 extension PostgresEngine {
     private static let streamFailures = [
         "could not receive data from WAL stream: ", "could not start WAL streaming: ", "highest timeline ",
-        "requested timeline ",
+        "requested timeline ", "could not receive timeline history file from the primary server: ",
     ]
     private static let lastingCauses = [
         "has already been removed", "is not in this server's history", "ahead of the WAL flush position",
         "is behind recovery timeline",
+        // A seed brings only the history file of its own timeline.
+        ".history\": No such file",
     ]
 
     /// Whether a standby's log line says that streaming can never resume: the WAL is gone, or was never its source's.

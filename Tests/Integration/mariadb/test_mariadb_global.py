@@ -4,6 +4,7 @@
 import contextlib
 import json
 import subprocess
+import threading
 
 import pytest
 
@@ -144,6 +145,28 @@ def test_a_switchover_loses_nothing(regions, committer, target, other):
     assert volumes(regions) == before, "nobody is filled anew"
     with regions.connect(HOME) as connection:
         assert "," not in connection.value("SELECT @@gtid_binlog_pos"), "the FLUSH is not asked for: it may be gone"
+
+
+@pytest.mark.long
+def test_flushes_during_a_switchover_get_nobody_reseeded(regions):
+    """The old primary logs them even while it is read-only, and its successor gets only the first ones."""
+    before, is_done = volumes(regions), threading.Event()
+
+    def flush():
+        while not is_done.wait(0.05):
+            with contextlib.suppress(Lost, ServerError, OSError), regions.connect(HOME) as connection:
+                connection.execute("FLUSH STATUS")
+    thread = threading.Thread(target=flush)
+    thread.start()
+    try:
+        regions.switch_over(AWAY)
+    finally:
+        is_done.set()
+        thread.join()
+    agree(regions, AWAY, HOME)
+    regions.switch_over(HOME)
+    agree(regions, HOME, AWAY)
+    assert volumes(regions) == before
 
 
 @pytest.mark.long

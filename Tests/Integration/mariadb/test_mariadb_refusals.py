@@ -124,7 +124,7 @@ def test_a_clone_that_keeps_failing_ends_its_command(make_maria):
     region = make_maria(arguments=["--no-api"])
     region.up()
     region.down()
-    region.up("--mariadb-bin", disguised(region, "11.8.1"))
+    region.up("--mariadb-bin", disguised(region, "11.9.1"))
     region.command("backup", "create", "newer")
     region.down()
     region.command("up", "--detach", "--timeout", "5", check=False)
