@@ -2,6 +2,7 @@
 """PostgreSQL's administrator is a superuser whose settings are stored in the volume and so reach every instance and
 copy. No setting may break readers or clones, or be irreversible."""
 
+import contextlib
 import json
 
 import psycopg
@@ -111,6 +112,28 @@ def test_readers_and_failovers_outlast_the_master_users_superuser_attribute(own)
         [start] = connection.execute("SELECT now()").fetchone()
         is_later = "SELECT pg_last_xact_replay_timestamp() > %s + interval '15s'"
         until("heartbeats keep arriving", lambda: connection.execute(is_later, [start]).fetchone()[0], 60)
+
+
+@pytest.mark.long
+def test_a_reader_with_higher_limits_restarts_the_others_only_as_their_writer(own):
+    with own.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+    own.command("instance", "add")
+    with reader(own) as connection:
+        own.command("instance", "add", "larger", "--set", "max_locks_per_transaction=128")
+        assert connection.execute("SHOW max_locks_per_transaction").fetchone() == ("64",)
+    own.command("failover", "--target", "larger")
+    with own.connect() as connection:
+        connection.execute("UPDATE kept SET n = 2")
+
+    def have_followed():
+        with contextlib.suppress(psycopg.OperationalError):
+            for found in wait_all(own, 3)["readers"]:
+                with psycopg.connect(found["url"]) as connection:
+                    if connection.execute("SELECT n FROM kept").fetchone() != (2,):
+                        return False
+            return True
+    until("both readers have the change", have_followed)
 
 
 @pytest.mark.long

@@ -138,16 +138,17 @@ package struct PostgresEngine: EngineAdapter {
         }
     }
 
-    /// A server that takes writes can only become a standby by a restart, and limits that a reader needs can only be
-    /// raised by one.
+    /// A server that takes writes can only become a standby by a restart, and a secondary's limits can only be raised
+    /// by one. A reader keeps its sessions until its writer really runs with higher limits. It then pauses its replay,
+    /// and is remounted.
     package func restartReason(from old: EngineSettings) -> String? {
         if let reason = demotion(from: old) { return reason }
-        guard let new = settings.replication, new.source != nil,
+        guard let new = settings.replication, new.isSecondary, new.source != nil,
             let raised = new.minimums.keys.sorted().first(where: {
                 new.minimums[$0] ?? 0 > old.replication?.minimums[$0] ?? 0
             })
         else { return nil }
-        return "\(raised) is higher on the writer"
+        return "\(raised) is higher in the primary cluster"
     }
 
     package func statements(after old: [String: String]) -> [String] { [] }

@@ -323,7 +323,7 @@ extension Supervisor {
         }
     }
 
-    /// A reader with lower limits than its writer would exit when it learns of the new ones.
+    /// A reader needs its writer's limits when it is next mounted.
     private func tellReaders(of record: InstanceRecord) throws {
         let isWriter = try setup.metadata.clusters().contains { $0.writer == record.id }
         if isWriter { try tellInstances(of: record.cluster, except: record.id) }
