@@ -76,11 +76,14 @@ package struct EndpointTopology: Codable, Sendable, Equatable {
         package var id: String
         package var endpoints: [Endpoint]
         package var instances: [Instance]
+        /// Whether a reader is about to be available, so that its clients should not go to the writer. Nil means false.
+        package var awaitsReader: Bool?
 
-        package init(id: String, endpoints: [Endpoint], instances: [Instance]) {
+        package init(id: String, endpoints: [Endpoint], instances: [Instance], awaitsReader: Bool? = nil) {
             self.id = id
             self.endpoints = endpoints
             self.instances = instances
+            self.awaitsReader = awaitsReader
         }
     }
 
@@ -176,7 +179,7 @@ extension EndpointTopology {
         let readers = available.filter { !$0.isWriter }.sorted { (load($0.id), $0.id) < (load($1.id), $1.id) }
         switch endpoint.kind {
         case .writer: return writer
-        case .reader: return readers + writer
+        case .reader: return cluster.awaitsReader == true ? readers : readers + writer
         case .customReader: return readers.filter(endpoint.has)
         case .customWriter: return writer.filter(endpoint.has)
         case .customAny:

@@ -51,6 +51,10 @@ def test_a_cluster_resumes_when_a_client_connects(lazy):
     assert subprocess.run(line, capture_output=True, text=True, timeout=60, check=True).stdout == "100\n"
 
     wait_paused(region, "demo")
+    with psycopg.connect(endpoints["reader"], connect_timeout=30) as connection:
+        assert connection.execute("SELECT pg_is_in_recovery()").fetchone() == (True,)
+
+    wait_paused(region, "demo")
     region.down()
     region.up()
     assert find(region.status(), "demo")["status"] == "paused"

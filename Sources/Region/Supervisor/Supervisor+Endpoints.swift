@@ -6,6 +6,9 @@ internal import NetworkModel
 internal import Synchronization
 
 extension Supervisor {
+    /// How long after a resume the reader endpoint waits for a reader. The writer is always back first.
+    private static let readerPatience: Duration = .seconds(10)
+
     /// The topology for this machine's endpoint process.
     func ownTopology() throws -> EndpointTopology {
         let others = Set(setup.hosts.compactMap(\.address?.host))
@@ -20,7 +23,7 @@ extension Supervisor {
         let members = Dictionary(grouping: try setup.metadata.instances().filter(\.isRunning), by: \.cluster)
         // The region's own processes are always admitted.
         let own = [AddressRange(LocalSocket.regionHost)].compactMap { $0 }
-        let held = memory.withLock { $0.held }
+        let (held, resumed) = memory.withLock { ($0.held, $0.resumed) }
         return EndpointTopology(
             clusters: try setup.runnableClusters().compactMap { cluster in
                 guard let members = members[cluster.id] else { return nil }
@@ -39,6 +42,7 @@ extension Supervisor {
                     endpoint.hasAlternatives = true
                     return endpoint
                 }
+                let isResuming = resumed[cluster.id].map { $0.duration(to: .now) < Self.readerPatience } ?? false
                 return EndpointTopology.Cluster(
                     id: cluster.id, endpoints: shared + atMachines + ownEndpoints(of: members, in: cluster),
                     instances: members.map { member in
@@ -48,7 +52,7 @@ extension Supervisor {
                             mailbox: isHere ? EngineSettings.mailbox(in: directory.engine(member.id)) : nil,
                             isWriter: member.id == cluster.writer,
                             isAvailable: isOpen && takesClients(member, among: members, of: cluster))
-                    })
+                    }, awaitsReader: isResuming && members.count > 1 ? true : nil)
             })
     }
 
