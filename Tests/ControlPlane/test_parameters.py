@@ -91,6 +91,8 @@ def test_the_case_of_table_names_is_fixed_at_creation(api):
         ]:
             with pytest.raises(api.rds.exceptions.ClientError, match="lower_case_table_names"):
                 change()
+        with pytest.raises(api.rds.exceptions.ClientError, match="innodb_page_size cannot be changed"):
+            modify(api, name, {"innodb_page_size": "32768"}, "pending-reboot")
 
 
 def test_a_parameter_is_applied_once_the_engines_files_can_be_written(api):
@@ -115,3 +117,16 @@ def test_a_group_cannot_make_an_engine_run_a_command(api, family, parameter):
         api.rds.modify_db_cluster_parameter_group(**group, Parameters=[
             {"ParameterName": parameter, "ParameterValue": "/tmp/mine", "ApplyMethod": "pending-reboot"}])
     api.rds.delete_db_cluster_parameter_group(**group)
+
+
+@pytest.mark.long
+def test_an_engine_that_cannot_restart_after_a_crash_has_incompatible_parameters(api):
+    """A running engine ignores the value."""
+    with cluster_with(api, "aurora-postgresql", "15", {"work_mem": "5000"}) as name:
+        modify(api, name, {"timezone": "Mars/Base"}, "immediate")
+        until("the engine has the setting", lambda: ask(api, name, "SELECT count(*) FROM pg_file_settings WHERE error IS NOT NULL"))
+        api.region.fault("crash-writer", "--cluster", name)
+        until("the status says so", lambda: api.instance(f"{name}-1")["DBInstanceStatus"] == "incompatible-parameters")
+        modify(api, name, {"timezone": "UTC"}, "immediate")
+        api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")

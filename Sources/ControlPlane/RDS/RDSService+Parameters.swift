@@ -189,16 +189,16 @@ extension RDSService {
             let known = try catalog(group.family, state)
             let before = group
             try body(&group, known, &state)
-            if isUsed(group, in: state) { try checkTableNameCase(from: before, to: group) }
+            if isUsed(group, in: state) { try checkFileFormat(from: before, to: group) }
             state.parameterGroups[group.id] = group
             return [api.nameKey: .string(group.name)]
         }
     }
 
-    /// As in Aurora MySQL 3. After a change, the server would look for existing tables under other file names.
-    private func checkTableNameCase(from old: ParameterGroupRecord, to new: ParameterGroupRecord) throws(AWSError) {
-        let name = "lower_case_table_names"
-        guard (old.values[name]?.value ?? "0") == (new.values[name]?.value ?? "0") else {
+    /// As in Aurora MySQL 3. After a change, the server would not find existing tables, or could not read them.
+    private func checkFileFormat(from old: ParameterGroupRecord, to new: ParameterGroupRecord) throws(AWSError) {
+        for (name, standard) in [("lower_case_table_names", "0"), ("innodb_page_size", "16384")]
+        where old.values[name]?.value ?? standard != new.values[name]?.value ?? standard {
             throw .invalidCombination(
                 "The parameter \(name) cannot be changed in a group that is in use. Set it before creating a cluster.")
         }

@@ -37,6 +37,8 @@ extension Reconciler {
         case .available:
             if try await beginMaintenance(of: instance, cluster) { return }
             try await keepInSync(instance, cluster, found)
+            // An engine may first read a setting when it restarts after a crash or a pause.
+            if cluster.status == .available { try await judgeFailure(of: instance, found?.instance(instance.planeID)) }
         case .renaming: try await settle(instance, .available, nil) { _ in }
         case .stopping:
             // Readers stop first.
