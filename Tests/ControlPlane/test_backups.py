@@ -239,3 +239,38 @@ def test_a_deleted_cluster_can_be_restored(api, shop):
         api.wait("db_cluster_snapshot_deleted", DBClusterSnapshotIdentifier=name)
     refused(rds.restore_db_cluster_from_snapshot, "DBClusterSnapshotNotFoundFault", DBClusterIdentifier="x",
             SnapshotIdentifier=last, Engine=ENGINE)
+
+
+@pytest.mark.long
+def test_copies_that_wait_for_the_store_get_the_data_of_their_request(api):
+    name, copy, store = api.create(DatabaseName="shop"), api.name(), api.region.directory / "backups"
+    ask(api, name, "CREATE TABLE t AS SELECT 1 AS n")
+    api.region.command("backup", "create", f"{name}-first", "--cluster", name)
+    ask(api, name, "INSERT INTO t VALUES (2)")
+    away = store.rename(store.with_name("away"))
+    store.touch()
+    try:
+        api.rds.restore_db_cluster_to_point_in_time(
+            DBClusterIdentifier=copy, SourceDBClusterIdentifier=name, UseLatestRestorableTime=True)
+        asked = time.time()
+        api.rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier=name, DBClusterIdentifier=name)
+        until("the margin has passed", lambda: time.time() > asked + 4)
+        ask(api, name, "DELETE FROM t")
+
+        def has_failed():
+            return any(found["name"] == name and found.get("reason") for found in api.region.ask({"command": "backups"})["backups"]["snapshots"])
+        until("the snapshot has failed", has_failed)
+        assert "a retry would get other data" in api.region.command("backtrack", "--cluster", name, "--to", "1s", check=False).stderr
+    finally:
+        store.unlink()
+        away.rename(store)
+    api.wait("db_cluster_available", DBClusterIdentifier=copy)
+    api.rds.create_db_instance(
+        DBInstanceIdentifier=f"{copy}-1", DBClusterIdentifier=copy, Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")
+    api.wait("db_instance_available", DBInstanceIdentifier=f"{copy}-1")
+    assert ask(api, copy, "SELECT sum(n) FROM t") == 3
+    api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=name)
+    for snapshot in name, f"{name}-first":
+        api.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=snapshot)
+    for cluster in copy, name:
+        api.delete(cluster)

@@ -151,6 +151,8 @@ package struct ClusterSpec: Sendable {
     package var origin: ClusterOrigin?
     /// As in `InstalledEngine`. A cluster with an origin gets the origin's instead.
     package var majorVersion: Int?
+    /// When the cluster was requested, which is what an origin's latest state refers to.
+    package var asked: Date?
 }
 
 /// The source of a new cluster's data and master user, or of a snapshot copy.

@@ -331,7 +331,8 @@ package actor Reconciler {
             id: cluster.planeID, engine: cluster.engine, port: cluster.port, masterUsername: cluster.masterUsername,
             password: password, backupDays: cluster.backupRetentionDays,
             allowed: keeper.state.allowedClients(of: cluster.securityGroups, at: cluster.port),
-            masterKey: cluster.masterKey, origin: cluster.origin, majorVersion: cluster.majorNumber)
+            masterKey: cluster.masterKey, origin: cluster.origin, majorVersion: cluster.majorNumber,
+            asked: cluster.created.date)
         let host = try await plane.ensureCluster(spec)
         crash.pass("cluster-known")
         try await settle(cluster, .available, .clusterCreated) {

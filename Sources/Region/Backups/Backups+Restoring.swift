@@ -23,6 +23,17 @@ extension Backups {
     /// - Parameter end: returns the known durable LSN of a cluster's volume
     func origin(of request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
         if let name = request.snapshot { return try origin(ofSnapshot: name) }
+        let found = try origin(inBackupsOf: request, end)
+        // Leave out what was written while the store was down or slow. The margin covers the second that a restore to
+        // a time may miss. Unless the backup was late, that time is still in the future, and is refused.
+        guard request.time == nil, let asked = request.asked,
+            let then = try? origin(inBackupsOf: RestoreRequest(source: request.source ?? "", time: asked + 2), end)
+        else { return found }
+        if let volume = VolumeID(text: found.source.volume) { unpin(found.source.point, of: volume) }
+        return then
+    }
+
+    private func origin(inBackupsOf request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
         let source = request.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
         // A live cluster that still has this name is the one that is meant.

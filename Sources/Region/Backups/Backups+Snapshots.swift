@@ -15,6 +15,8 @@ extension Backups {
         var cluster: ClusterRecord
         var asked = Date()
         var trouble: String?
+        /// When this or an earlier attempt last failed.
+        var failed: ContinuousClock.Instant?
         /// Distinguishes the request from a later one for the same name.
         let number = UInt64.random(in: .min ... .max)
     }
@@ -66,7 +68,7 @@ extension Backups {
             let known = state.requests[name]
             // A failed snapshot is retried when it is requested again.
             if let known, known.trouble == nil { return nil }
-            let request = SnapshotRequest(cluster: cluster, asked: known?.asked ?? Date())
+            let request = SnapshotRequest(cluster: cluster, asked: known?.asked ?? Date(), failed: known?.failed)
             state.requests[name] = request
             return request
         }
@@ -74,10 +76,24 @@ extension Backups {
         startThread("snapshot") { [self] in
             do { try makeSnapshot(name, new, atLeast: lsn) } catch {
                 state.withLock { state in
-                    if state.requests[name]?.number == new.number { state.requests[name]?.trouble = "\(error)" }
+                    guard state.requests[name]?.number == new.number else { return }
+                    state.requests[name]?.trouble = "\(error)"
+                    state.requests[name]?.failed = .now
                 }
             }
         }
+    }
+
+    /// Call before giving a cluster another volume. The API retries a failed snapshot every few seconds, and would get
+    /// the new volume's data.
+    func checkNoSnapshotIsRetried(of cluster: String) throws {
+        let recently = ContinuousClock.now - .seconds(30)
+        let requests = state.withLock { $0.requests }
+        guard let (name, _) = requests.first(where: { $1.cluster.id == cluster && $1.failed ?? recently > recently })
+        else { return }
+        throw RegionError(
+            "the snapshot \(name) of \(cluster) has just failed, and a retry would get other data",
+            remedy: "let it finish, or delete it and wait 30 s: see `borealis backup list`")
     }
 
     private func makeSnapshot(_ name: String, _ request: SnapshotRequest, atLeast lsn: LSN) throws {

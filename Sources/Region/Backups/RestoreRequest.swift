@@ -8,6 +8,8 @@ package struct RestoreRequest: Codable, Sendable, Equatable {
     package var source: String?
     /// Seconds since 1970; nil for the current state.
     package var time: Double?
+    /// When the current state was asked for, in seconds since 1970, if that may have been a while ago.
+    package var asked: Double?
     /// Whether the new cluster shares the current data of `source`, a cluster of the region. If nil, the data is
     /// copied.
     package var isClone: Bool?

@@ -41,6 +41,7 @@ extension Supervisor {
         try awaken(id)
         let cluster = try cluster(id)
         try checkStandsAlone(cluster, toBe: "backtracked")
+        try backups.checkNoSnapshotIsRetried(of: id)
         var upgrade = cluster.pendingUpgrade
         upgrade?.failure = "it was backtracked during the upgrade"
         return try rewind(cluster, request, ending: upgrade, emit: emit)

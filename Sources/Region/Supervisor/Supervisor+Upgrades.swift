@@ -34,6 +34,7 @@ extension Supervisor {
         let (from, to) = try versions(upgrading: cluster, to: command.majorVersion)
         cluster.majorVersion = from
         try checkStandsAlone(cluster, toBe: "upgraded")
+        try backups.checkNoSnapshotIsRetried(of: id)
         try checkHasWriter(cluster)
         let source = try setup.metadata.volume(of: cluster)
         let nodes = try checkNodes(of: cluster)

@@ -139,6 +139,7 @@ struct LocalDataPlane: DataPlane {
         command.allowed = spec.allowed
         command.masterKey = spec.masterKey
         command.restore = spec.origin.map(Self.restoreRequest)
+        command.restore?.asked = spec.asked?.timeIntervalSince1970
         return try await host(
             command, timeoutSeconds: spec.origin == nil ? Self.timeoutSeconds : Self.backupTimeoutSeconds)
     }
