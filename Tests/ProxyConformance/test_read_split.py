@@ -12,6 +12,7 @@ from proxied import until
 
 WHERE = "SELECT inet_server_port()"
 MARIA_WHERE = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'PORT'"
+COM_RESET_CONNECTION = 0x1f
 
 
 def split(cluster, **kw):
@@ -40,10 +41,19 @@ def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
         assert port_of(c) == writer
     assert c.execute("SELECT x, inet_server_port() FROM t WHERE x = 1 FOR UPDATE").fetchone()[1] == writer
     assert c.execute("WITH n AS (INSERT INTO t VALUES (1000) RETURNING x) SELECT x FROM n").fetchone()[0] == 1000
-    # A function writes though its call looks like a read: the reader refuses it, the client does not notice.
+    # So do a user's functions. In a view, one looks like a read: the reader refuses it, the client does not notice.
     c.execute("CREATE FUNCTION w() RETURNS int LANGUAGE sql AS 'INSERT INTO t VALUES (7) RETURNING inet_server_port()'")
     assert until(lambda: port_of(c) == reader, 10)
     assert c.execute("SELECT w()").fetchone()[0] == writer
+    c.execute("CREATE VIEW writing AS SELECT w()")
+    assert until(lambda: port_of(c) == reader, 10)
+    assert c.execute("SELECT * FROM writing").fetchone()[0] == writer
+    # This one would swallow the refusal.
+    c.execute("""CREATE FUNCTION quiet() RETURNS void LANGUAGE plpgsql
+        AS 'BEGIN INSERT INTO t VALUES (-1); EXCEPTION WHEN OTHERS THEN NULL; END'""")
+    assert until(lambda: port_of(c) == reader, 10)
+    c.execute("SELECT quiet()")
+    assert c.execute("SELECT min(x) FROM t").fetchone()[0] == -1
     # The error comes from the writer, and the session continues.
     with pytest.raises(psycopg.errors.DivisionByZero):
         c.execute("SELECT 1 / 0")
@@ -57,9 +67,10 @@ def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
 def test_a_cancelled_read_does_not_start_over_on_the_writer(pair, prepare):
     with pair.connect(port=pair.split_port) as c, pair.standby.connect() as standby, ThreadPoolExecutor() as threads:
         c.execute("CREATE OR REPLACE FUNCTION slow() RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(10)'")
+        c.execute("CREATE OR REPLACE VIEW slow AS SELECT slow()::text")
         assert until(lambda: port_of(c) == pair.standby.port, 10)
-        read = threads.submit(c.execute, "SELECT slow()", prepare=prepare)
-        running = "SELECT 1 FROM pg_stat_activity WHERE query = 'SELECT slow()' AND wait_event = 'PgSleep'"
+        read = threads.submit(c.execute, "TABLE slow", prepare=prepare)
+        running = "SELECT 1 FROM pg_stat_activity WHERE query = 'TABLE slow' AND wait_event = 'PgSleep'"
         assert until(lambda: standby.execute(running).fetchone(), 10)
         c.cancel_safe()
         assert isinstance(read.exception(), psycopg.errors.QueryCanceled)
@@ -158,8 +169,10 @@ def test_mariadb_reads_go_to_the_replica_and_see_what_the_session_wrote(maria_re
     with cluster.primary.connect(database="app") as direct:
         direct.cursor().execute("CREATE FUNCTION w() RETURNS INT DETERMINISTIC MODIFIES SQL DATA "
                                 "BEGIN INSERT INTO t VALUES (1000); RETURN 1; END")
+        direct.cursor().execute("CREATE VIEW writing AS SELECT w()")
+    cluster.wait_for_replica()
     assert until(lambda: maria_port_of(cluster, c) == reader, 10)
-    assert cluster.value(c, "SELECT w()") == 1
+    assert cluster.value(c, "SELECT * FROM writing") == 1
     assert cluster.value(cluster.primary.connect(database="app"), "SELECT COUNT(*) FROM t WHERE x = 1000") == 1
     cluster.wait_for_replica()
     assert cluster.value(cluster.replica.connect(database="app"), "SELECT COUNT(*) FROM t WHERE x = 1000") == 1
@@ -249,6 +262,23 @@ def test_mariadb_sessions_read_every_kind_of_own_write(maria_routines, kind):
             cluster.replica.run("START SLAVE")
         if not cluster.pins():
             assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10, pause=0)
+
+
+def test_mariadb_sessions_read_a_write_that_was_not_reported(maria_routines):
+    """The reset ends the pin that the change of tracking has caused."""
+    cluster = maria_routines
+    cluster.primary.run("DELETE FROM app.own")
+    cluster.wait_for_replica()
+    cluster.replica.run("STOP SLAVE SQL_THREAD")
+    try:
+        with maria_split(cluster) as c, c.cursor() as cursor:
+            for statement in WRITES["tracking off"]:
+                cursor.execute(statement)
+            c._execute_command(COM_RESET_CONNECTION, b"")
+            c._read_ok_packet()
+            assert cluster.value(c, "SELECT COUNT(*) FROM own") == 1
+    finally:
+        cluster.replica.run("START SLAVE")
 
 
 def test_losing_a_replica_is_invisible_to_clients(maria_readers):

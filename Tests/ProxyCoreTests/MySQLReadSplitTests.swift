@@ -82,6 +82,7 @@ import Testing
         "INSERT INTO t VALUES (1)", "SELECT 1 FOR UPDATE", "SELECT 1 LOCK IN SHARE MODE", "SELECT 1 INTO @a",
         "SELECT LAST_INSERT_ID()", "SELECT CONNECTION_ID()", "SELECT @@server_id", "SELECT @a := 1",
         "SELECT NEXTVAL(s)", "SELECT 1; SELECT 2", "SHOW TABLES", "BEGIN", "SELECT GET_LOCK('a', 1)",
+        "SELECT f()", "SELECT `f`()", "SELECT shop.count(1)", "SELECT PREVIOUS VALUE FOR s",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {
         guard case .backend = try need(session(text)) else {
@@ -91,13 +92,13 @@ import Testing
     }
 
     @Test func `a read that a reader refuses is transparently retried on the writer`() throws {
-        let session = session("SELECT f()")
+        let session = session("SELECT * FROM writing")
         let (reader, writer) = (backend(), backend())
         guard case .reader = try need(session), case .pump = session.link(reader) else {
             Issue.record("not sent to a reader at once")
             return
         }
-        #expect(try sent(session) == query("SELECT f()"))
+        #expect(try sent(session) == query("SELECT * FROM writing"))
         var refusal = ByteBuffer()
         MySQLServerError(code: 1290, state: "HY000", message: "read-only").write(to: &refusal)
         var out = RelayOutput()
@@ -112,12 +113,12 @@ import Testing
             Issue.record("not routed to the writer")
             return
         }
-        #expect(try sent(session) == query("SELECT f()"))
+        #expect(try sent(session) == query("SELECT * FROM writing"))
     }
 
     @Test func `a reader that refuses a read is released with the settings it was given`() throws {
         let settings = MySQLSettings.none.changed { $0.database = "app" }
-        let session = session("SELECT f()", settings: settings)
+        let session = session("SELECT * FROM writing", settings: settings)
         let reader = backend()
         guard case .reader = try need(session), case .sendInternal = session.link(reader) else {
             Issue.record("the reader is not told the database")
@@ -141,7 +142,7 @@ import Testing
     @Test(arguments: [true, false])
     func `a reader stays read-only, whatever clients have set`(isFirst: Bool) throws {
         let writes = MySQLSettings.none.changed { $0.variables["tx_read_only"] = "'OFF'" }
-        let session = session("SELECT f()", settings: isFirst ? writes : .none)
+        let session = session("SELECT * FROM writing", settings: isFirst ? writes : .none)
         let reader = backend()
         reader.isReadOnly = true
         if !isFirst { reader.detach(settings: writes) }

@@ -38,6 +38,7 @@ import Testing
         "SELECT 1", "select * from t;", "(SELECT 1) UNION (SELECT 2)", "VALUES (1)", "TABLE t",
         "WITH a AS (SELECT 1) SELECT * FROM a",
         "SELECT now(), count(*) FROM pg_class",
+        "SELECT Max(t.a)::numeric(9, 2) FROM unnest($1) AS t(a) WHERE t.a IN (1, 2) AND NOT (t.a = 3)",
     ])
     func `a plain read may run on a reader`(text: String) throws { #expect(try need(session(text)) == .reader) }
 
@@ -45,7 +46,8 @@ import Testing
         "INSERT INTO t VALUES (1)", "SELECT 1 FOR UPDATE", "SELECT * INTO u FROM t",
         "WITH a AS (DELETE FROM t RETURNING 1) TABLE a",
         "SELECT nextval('s')", "SELECT pg_terminate_backend(1)", "SELECT pg_catalog.pg_advisory_lock(1)",
-        "SELECT \"f\"(1)", "BEGIN",
+        "SELECT \"f\"(1)", "BEGIN", "SELECT count(f(1))", "SELECT mine.count(1)", "SELECT 1 AS a, f /* */ (1)",
+        "SELECT last_value FROM s", "TABLE pg_stat_activity",
         "SELECT 1; SELECT 2", "SHOW work_mem", "EXPLAIN SELECT 1", "SELECT set_config('a.b', 'c', false)",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {
@@ -65,7 +67,7 @@ import Testing
     }
 
     @Test func `a read that a reader refuses is transparently retried on the writer`() throws {
-        let session = session("SELECT f()")
+        let session = session("SELECT * FROM writing")
         let (reader, writer) = (backend(), backend())
         #expect(try need(session) == .reader)
         guard case .pump = session.link(reader) else {

@@ -31,7 +31,8 @@ extension MySQLClientSession {
     /// Only an OK packet reports a GTID, but rows (`INSERT ... RETURNING`) and errors can follow a commit too. The
     /// GTID in the response to a change of settings could be left over from such a commit by another client.
     func notePosition(_ report: MySQLBackendSession.Report, _ effects: MySQLEffects) {
-        if report.hasRows || report.error != nil {
+        // Once a client has changed the tracking, its commits may not be reported.
+        if report.hasRows || report.error != nil || effects.flags.contains(.changesTracking) {
             isMarked = false
         } else if let gtid = report.track.variables.last(where: { $0.name == "last_gtid" }) {
             if effects.isPlain { mark(gtid.value) } else { isMarked = false }

@@ -361,7 +361,8 @@ public final class PostgresClientSession {
             return linked(backend)
         case (.marking, .internalDone):
             if let written = PostgresClientSession.position(backend) {
-                position = max(position, written)
+                // It goes back after a backtrack.
+                position = written
                 isMarked = true
             }
             return afterTransaction(backend)

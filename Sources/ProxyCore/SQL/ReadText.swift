@@ -2,42 +2,39 @@
 
 /// Whether a statement may run on a reader, as far as its text shows.
 ///
-/// One kind of mistake is safe: an apparent read that writes through a function is refused by the reader and retried on
-/// the writer. Statements that act on the particular server they run on (signals, locks, sequences' session values)
-/// must never be classified as reads.
+/// A reader refuses an apparent read that writes, which is then retried on the writer. But a user's function may catch
+/// that error and report success, or take a lock that excludes nobody there. So a read calls only `HarmlessCalls`.
 enum ReadText {
     private static let verbs: [StaticString] = ["select", "values", "with", "table"]
     private static let writingWords: [StaticString] = ["into", "update", "share", "insert", "delete", "merge", "lock"]
+    /// Views of the particular server, and a sequence's columns, which are ahead on a reader.
+    private static let postgresPrefixes: [StaticString] = [
+        "pg_stat_", "pg_statio_", "pg_locks", "pg_replication_", "pg_sequences", "last_value", "is_called",
+    ]
+    /// A session's last value of a sequence, without parentheses.
+    private static let mysqlWords: [StaticString] = ["previous", "currval"]
 
     static func isRead(postgres text: UnsafeRawBufferPointer, backslashes: Bool) -> Bool {
         var scanner = PostgresScanner(text, backslashes: backslashes)
         var token = scanner.next()
         while token == .symbol(UInt8(ascii: "(")) { token = scanner.next() }
         guard token == .word, spells(scanner, scanner.tokenStart..<scanner.index, verbs) else { return false }
-        var name: Range<Int>?
+        var calls = CallFinder(harmless: HarmlessCalls.postgres)
         while true {
             token = scanner.next()
             let range = scanner.tokenStart..<scanner.index
             switch token {
             case .end: return true
             case .symbol(UInt8(ascii: ";")): return scanner.next() == .end
-            case .symbol(UInt8(ascii: "(")):
-                if let name, isLocal(scanner, name) { return false }
-                name = nil
+            case .symbol(let symbol): guard calls.allows(symbol, in: scanner) else { return false }
             case .word:
                 if spells(scanner, range, writingWords) { return false }
-                name = range
-            case .quotedName: name = range
-            case .string, .number, .symbol: name = nil
+                if postgresPrefixes.contains(where: { scanner.begins(range, $0) }) { return false }
+                calls.note(name: range)
+            case .quotedName: calls.note(name: range)
+            case .string, .number: calls.noteValue()
             }
         }
-    }
-
-    /// PostgreSQL's functions about the server itself, and those that depend on the session.
-    private static func isLocal(_ scanner: PostgresScanner, _ name: Range<Int>) -> Bool {
-        scanner.byte(name.lowerBound) == UInt8(ascii: "\"") || scanner.begins(name, "pg_")
-            || scanner.begins(name, "lo_") || scanner.begins(name, "dblink") || scanner.begins(name, "txid_")
-            || spells(scanner, name, ["nextval", "setval", "currval", "lastval", "set_config"])
     }
 
     static func isRead(mysql text: UnsafeRawBufferPointer, mode: MySQLScanner.Mode) -> Bool {
@@ -45,30 +42,54 @@ enum ReadText {
         var token = scanner.next()
         while token == .symbol(UInt8(ascii: "(")) { token = scanner.next() }
         guard token == .word, spells(scanner, scanner.token, verbs) else { return false }
-        var name: Range<Int>?
+        var calls = CallFinder(harmless: HarmlessCalls.mysql)
         while true {
             token = scanner.next()
             switch token {
             case .end: return true
             case .symbol(UInt8(ascii: ";")): return scanner.next() == .end
-            case .symbol(UInt8(ascii: "(")):
-                if let name, spells(scanner, name, sessionFunctions) { return false }
-                name = nil
+            case .symbol(let symbol): guard calls.allows(symbol, in: scanner) else { return false }
             case .word:
-                if spells(scanner, scanner.token, writingWords) { return false }
-                name = scanner.token
+                if spells(scanner, scanner.token, writingWords) || spells(scanner, scanner.token, mysqlWords) {
+                    return false
+                }
+                calls.note(name: scanner.token)
+            case .quotedName: calls.note(name: scanner.token)
             case .systemVariable, .assign: return false
-            case .quotedName, .string, .number, .symbol, .userVariable: name = nil
+            case .string, .number, .userVariable: calls.noteValue()
             }
         }
     }
 
-    private static let sessionFunctions: [StaticString] = [
-        "last_insert_id", "row_count", "found_rows", "connection_id", "nextval", "setval", "lastval", "get_lock",
-        "release_lock", "release_all_locks", "is_used_lock", "is_free_lock", "master_gtid_wait", "master_pos_wait",
-    ]
-
     private static func spells(_ scanner: some ScannedText, _ range: Range<Int>, _ words: [StaticString]) -> Bool {
         words.contains { scanner.spells(range, $0) }
+    }
+}
+
+/// Follows the tokens of a statement, and checks each name that precedes a parenthesis.
+private struct CallFinder {
+    let harmless: Set<String>
+    /// The last token if it is a name, and the one before it if that is a name too.
+    private var name: Range<Int>?
+    private var earlier: Range<Int>?
+    /// Whether the last symbol was a dot, and at most one name has followed it.
+    private var isQualified = false
+
+    init(harmless: Set<String>) { self.harmless = harmless }
+
+    mutating func note(name next: Range<Int>) {
+        if name != nil { isQualified = false }
+        (earlier, name) = (name, next)
+    }
+
+    mutating func noteValue() { (earlier, name, isQualified) = (nil, nil, false) }
+
+    /// Takes a symbol. Returns false if it begins the arguments of an unknown function.
+    mutating func allows(_ symbol: UInt8, in scanner: some ScannedText) -> Bool {
+        defer { (earlier, name, isQualified) = (nil, nil, symbol == UInt8(ascii: ".")) }
+        guard symbol == UInt8(ascii: "("), let name else { return true }
+        // An alias or a common table expression with its columns, or a type.
+        if let earlier, scanner.spells(earlier, "as") || scanner.spells(earlier, "recursive") { return true }
+        return !isQualified && harmless.contains(scanner.string(name).lowercased())
     }
 }
