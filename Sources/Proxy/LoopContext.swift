@@ -54,7 +54,9 @@ final class LoopContext {
             let removed = Set(group.configuration.users.map(\.name)).subtracting(
                 settings.configuration.users.map(\.name))
             group.configure(settings)
-            for client in everybody where client.group === group && removed.contains(client.user) { client.close() }
+            for client in everybody where client.group === group && removed.contains(client.user) {
+                client.userWasRemoved()
+            }
         }
         updateStatementLog()
     }

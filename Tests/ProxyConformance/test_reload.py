@@ -39,12 +39,15 @@ def test_users_and_pools_change_and_only_clients_of_removed_users_are_lost(clust
         # Connections opened before the initial query was configured are not reused.
         assert stays.execute("SHOW statement_timeout").fetchone()[0] == "77s"
         assert {row["limit"] for row in ask(cluster, "pools")} == {"3"}
-        removed = cluster.connect(user="more", password="other")
+        removed, busy = (cluster.connect(user="more", password="other") for _ in range(2))
+        busy.execute("BEGIN; SELECT 1")
     finally:
         cluster.reconfigure(text)
     assert until(lambda: not gets_in(cluster, user="more", password="other"), 10)
     with pytest.raises(psycopg.OperationalError):
         removed.execute("SELECT 1")
+    busy.execute("COMMIT")
+    assert until(lambda: all(client["user"] != "more" for client in cluster.show("clients")), 10)
     assert stays.execute("SHOW work_mem").fetchone()[0] == "9MB"
     stays.close()
 

@@ -25,6 +25,8 @@ class ClientConnection: RelayEnd {
     /// How many bytes a client may send ahead while it waits for a backend.
     static let readAhead = 256 << 10
     private static let longestLogin = 1 << 20
+    /// How long a removed user's client may take to end its transaction.
+    private static let graceNanoseconds: Int64 = 30_000_000_000
 
     final let listener: ListenerContext
     final let group: GroupContext
@@ -47,6 +49,8 @@ class ClientConnection: RelayEnd {
     private var askedAt: Int64 = 0
     /// When the current request got its backend.
     private var lentAt: Int64 = 0
+    /// When the client's user was removed from the configuration.
+    private var removedAt: Int64?
 
     override final var isClient: Bool { true }
     final var id: Int { Int(number) }
@@ -68,6 +72,7 @@ class ClientConnection: RelayEnd {
     func begin() {}
     /// The backend has yet to answer the client's request.
     var owesAnswer: Bool { false }
+    var isInTransaction: Bool { false }
     var cancelSecret: [UInt8] { [] }
     var summary: ClientSummary {
         ClientSummary(
@@ -277,7 +282,14 @@ class ClientConnection: RelayEnd {
 
     override final func drained() { if case .open = stage { lastActive = Uptime.now() } }
 
+    /// Disconnects the client, at once unless it is in a transaction.
+    final func userWasRemoved() {
+        removedAt = removedAt ?? Uptime.now()
+        if !isInTransaction { close() }
+    }
+
     final func checkTimeouts(_ now: Int64) {
+        if let removedAt, !isInTransaction || now - removedAt > Self.graceNanoseconds { return close() }
         switch stage {
         case .silent, .loggingIn:
             if now - lastActive > loop.configuration.loginTimeout.nanosecondsCount { close() }

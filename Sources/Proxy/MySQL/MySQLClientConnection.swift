@@ -40,7 +40,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     override var peer: RelayEnd? { backend }
     var isPinned: Bool { session?.isPinned ?? false }
-    var isInTransaction: Bool { session?.isInTransaction ?? false }
+    override var isInTransaction: Bool { session?.isInTransaction ?? false }
     override var owesAnswer: Bool { backend?.session?.isQuiet == false }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {

@@ -130,6 +130,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         if key.role == .readOnly, group.topology.targets.count == 1, group.topology.writer != nil {
             return client.borrowFailed(.noReader)
         }
+        // Split reads fall back to the writer instead of waiting for the next attempt.
+        if key.isSplit, connections.isEmpty, now < retryAt { return client.borrowFailed(.noReader) }
         // A client stays with the same reader where possible, so that it does not see an older state than before.
         let home = key.role == .readOnly ? client.reader : nil
         let decision = machine.request(client.id, now: now, wanting: last, best: home == nil ? 1 : 3) { id in
@@ -464,10 +466,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     /// The connection is not lent: the query may be what restricts its role or chooses its schema.
     private func initialQueryFailed(on connection: Backend, _ error: String) {
         group.logger.error("initial query failed", metadata: ["error": "\(error)"])
-        if !connections.values.contains(where: { $0.isOpen && preparations[$0.id] == nil }) {
-            dismissAll(Backend.initialQueryFailure("the proxy's initial query failed: \(error)"))
-        }
+        backendClosed(connection)
         connection.close()
+        if connections.isEmpty { dismissAll(Backend.initialQueryFailure("the proxy's initial query failed: \(error)")) }
     }
 
     func backendClosed(_ connection: Backend) {

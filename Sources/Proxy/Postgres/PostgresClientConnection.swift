@@ -27,7 +27,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     override var peer: RelayEnd? { backend }
     override var cancelSecret: [UInt8] { secret }
     var isPinned: Bool { session?.isPinned ?? false }
-    var isInTransaction: Bool { session?.isInTransaction ?? false }
+    override var isInTransaction: Bool { session?.isInTransaction ?? false }
     override var owesAnswer: Bool { backend?.session?.isQuiet == false }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {
