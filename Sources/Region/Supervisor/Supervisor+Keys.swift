@@ -77,7 +77,8 @@ extension Supervisor {
         guard isMetadataCopied else {
             throw KeyRefusal(
                 .wrongState,
-                "no other machine has confirmed the new key, so a takeover would lose it: see `borealis status`")
+                "the key or version was made, but no other machine has confirmed it, so a takeover would lose it: once "
+                    + "`borealis status` shows the hosts again, check the keys and back up the key ring")
         }
     }
 
