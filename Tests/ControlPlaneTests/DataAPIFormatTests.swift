@@ -47,6 +47,7 @@ import Testing
             (.moment("2026-12-20 01:02:03.123456+05:30"), ["stringValue": "2026-12-19 19:32:03.123456"]),
             (.moment("2026-12-20 01:02:03-02"), ["stringValue": "2026-12-20 03:02:03"]),
             (.moment("1900-01-01 00:19:32+00:19:32"), ["stringValue": "1900-01-01 00:00:00"]),
+            (.moment("0044-03-15 12:00:00+01 BC"), ["stringValue": "0044-03-15 12:00:00+01 BC"]),
             (.moment("infinity"), ["stringValue": "infinity"]),
             (.array([.integer(1)], of: .integer), ["arrayValue": ["longValues": [1]]]),
             (.array([.decimal("1.0")], of: .text), ["arrayValue": ["stringValues": ["1.0"]]]),

@@ -57,8 +57,8 @@ static inline int bx_open_mailbox(const char *path) {
     if (mailbox < 0 || bind(mailbox, to, sizeof address) == 0) return mailbox;
     /* ECONNREFUSED means that no socket is bound to the file any more. EACCES means that it is another account's, as
        after a `chown -R` or a copy of the data directory. */
-    if (errno == EADDRINUSE && connect(mailbox, to, sizeof address) != 0 && (errno == ECONNREFUSED || errno == EACCES) &&
-        unlink(path) == 0 && bind(mailbox, to, sizeof address) == 0)
+    if (errno == EADDRINUSE && connect(mailbox, to, sizeof address) != 0 &&
+        (errno == ECONNREFUSED || errno == EACCES) && unlink(path) == 0 && bind(mailbox, to, sizeof address) == 0)
         return mailbox;
     int error = errno ? errno : EADDRINUSE;
     close(mailbox);

@@ -93,11 +93,12 @@ package struct DataAPIFormat: Sendable {
     /// AWS returns timestamps in UTC, without a zone suffix.
     private static func universal(_ text: String) -> String {
         // PostgreSQL omits the minutes of whole-hour offsets, and adds seconds to those of local mean time.
-        guard let zone = text.firstMatch(of: #/([+-])(\d\d)(?::(\d\d))?(?::(\d\d))?$/#),
-            let local = Timestamp(iso8601: text[..<zone.range.lowerBound])
+        guard let sign = text.dropFirst(19).firstIndex(where: "+-".contains), !text.hasSuffix("BC"),
+            let local = Timestamp(iso8601: text[..<sign])
         else { return text }
-        let offset = [zone.2, zone.3, zone.4].reduce(Int64(0)) { $0 * 60 + (Int64($1 ?? "") ?? 0) }
-        let moment = Timestamp(seconds: local.seconds + (zone.1 == "+" ? -offset : offset))
+        let parts = text[sign...].dropFirst().split(separator: ":").map { Int64(UInt8($0) ?? 0) }
+        let offset = zip(parts, [3600, 60, 1]).reduce(0) { $0 + $1.0 * $1.1 }
+        let moment = Timestamp(seconds: local.seconds + (text[sign] == "+" ? -offset : offset))
         let fraction = text.dropFirst(19).prefix { $0 == "." || $0.isNumber }
         return "\(moment.iso8601.prefix(19).replacing("T", with: " "))\(fraction)"
     }

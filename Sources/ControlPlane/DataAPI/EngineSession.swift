@@ -132,7 +132,8 @@ struct EngineSession: Sendable {
             try run("ALTER ROLE \(PostgresLink.identifier(user)) PASSWORD \(verifier)\(renewal);")
         case .mariadb:
             // The health check account shares the password. The master user is changed last, because
-            // `accepts(password:)` tests that account. `ALTER USER` ignores the lock timeout, and holds up the reconciler.
+            // `accepts(password:)` tests that account.
+            // `ALTER USER` ignores the lock timeout, and would hold up the reconciler.
             let proof =
                 MariaEngine.passwordHash(of: password, binaries: offer.binaries)
                 .map { "VIA mysql_native_password USING \(Self.literal($0))" } ?? "BY \(Self.literal(password))"

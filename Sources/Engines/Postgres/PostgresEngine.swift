@@ -352,8 +352,8 @@ package struct PostgresEngine: EngineAdapter {
             fi
         done
         ours='^(primary_|recovery_target|promote_trigger_file)'
-        if { [ -e "$0/standby.signal" ] || [ -e "$0/recovery.signal" ]; } && grep -Eqs "$ours" "$0/postgresql.auto.conf"; then
-            sed -Ei "/$ours/d" "$0/postgresql.auto.conf"
+        if [ -e "$0/standby.signal" ] || [ -e "$0/recovery.signal" ]; then
+            ! grep -Eqs "$ours" "$0/postgresql.auto.conf" || sed -Ei "/$ours/d" "$0/postgresql.auto.conf"
         fi
         [ -z "$statements" ] || exec "$@" template0 <"$statements"
         exec "$@"
