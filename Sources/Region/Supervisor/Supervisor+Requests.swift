@@ -13,9 +13,7 @@ extension Supervisor {
         case .status: reply.region = try status(isBrief: request.isBrief == true)
         case .stop:
             isDownRequested.store(true, ordering: .releasing)
-            reply.incompleteSnapshots = backups.state.withLock {
-                $0.requests.filter { $1.trouble == nil }.keys.sorted()
-            }
+            reply.incompleteSnapshots = backups.state.withLock { $0.requests.keys.sorted() }
             reply.silentZones = hosts.filter { $0.value.contact == nil }.keys.sorted()
             SignalWaiter.requestStop()
         case .leave:
