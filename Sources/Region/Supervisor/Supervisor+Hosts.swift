@@ -104,10 +104,14 @@ extension Supervisor {
     /// Announces the network's addresses three times, because packets can be lost. A region on several machines goes on
     /// with it: the machine of a former supervisor answers ARP requests for them too, if that was cut off or killed.
     func claimNetwork() {
-        for round in 0... {
-            guard !isEnding, !isDeposed, round < 3 || !hosts.isEmpty else { return }
-            if round < 3 || isInCharge { setup.announceNetwork() }
-            sleep(round < 3 ? 1 : 2)
+        var isOwner: Bool { !isEnding && !isDeposed }
+        for _ in 1...3 where isOwner {
+            setup.announceNetwork()
+            sleep(1)
+        }
+        while isOwner, !hosts.isEmpty {
+            if isInCharge { setup.announceNetwork() }
+            sleep(2)
         }
     }
 
