@@ -217,6 +217,7 @@ ADD = "INSERT INTO own VALUES (1)"
 WRITES = {
     "returning": [f"{ADD} RETURNING x"],
     "function": ["SELECT add_one()"],
+    "view that a reader refuses": ["SELECT * FROM adding"],
     "procedure": ["CALL add_and_select()"],
     "failing procedure": ["CALL add_and_fail()"],
     "script": [f"{ADD}; SELECT 1"],
@@ -239,6 +240,7 @@ def maria_routines(maria_readers):
     maria_readers.primary.run(
         "USE app", "CREATE TABLE own (x INT)",
         f"CREATE FUNCTION add_one() RETURNS INT DETERMINISTIC BEGIN {ADD}; RETURN 1; END",
+        "CREATE VIEW adding AS SELECT add_one()",
         f"CREATE PROCEDURE add_and_select() BEGIN {ADD}; SELECT 1; END",
         f"CREATE PROCEDURE add_and_fail() BEGIN {ADD}; SIGNAL SQLSTATE '45000'; END")
     return maria_readers
