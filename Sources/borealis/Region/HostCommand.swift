@@ -31,7 +31,7 @@ struct HostCommand: ParsableCommand {
     private var start: MachineStart { MachineStart(region: region, programs: programs, logLevel: log.logLevel) }
 
     func run() throws {
-        try ThreadLimit.check()
+        try ResourceLimits.check()
         guard !detach else { return try startDetached() }
         let file = invitation.map(DataDirectory.resolve)
         let keepsRole = file.map { MachineRole.isRedundant(invitation: $0, in: region.directory) } ?? true

@@ -48,7 +48,7 @@ struct Up: ParsableCommand {
     }
 
     func run() throws {
-        try ThreadLimit.check()
+        try ResourceLimits.check()
         if detach { try announce(startDetached()) } else { try runForeground() }
     }
 
