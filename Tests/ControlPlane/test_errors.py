@@ -323,8 +323,8 @@ NEVER = {
     ("CreateDBInstance", fault): "the cluster has its subnets" for fault in [
         "DBSubnetGroupDoesNotCoverEnoughAZs", "InvalidSubnet", "DBSubnetGroupNotFoundFault"]
 } | {
-    ("ModifyDBInstance", fault): "the cluster has its network and its key, and its state is seen in the instance's"
-    for fault in ["KMSKeyNotAccessibleFault", "InvalidVPCNetworkStateFault", "InvalidDBClusterStateFault"]
+    ("ModifyDBInstance", fault): "the cluster has its network, and its state is seen in the instance's"
+    for fault in ["InvalidVPCNetworkStateFault", "InvalidDBClusterStateFault"]
 } | {
     (operation, fault): "a subnet group has had its subnets checked, and a restored cluster has no instance"
     for operation in RESTORES for fault in [
@@ -341,6 +341,7 @@ NEVER = {
     ("RestoreDBClusterFromSnapshot", "InvalidRestoreFault"): "only a moment may be out of reach",
     ("DeleteDBCluster", "KMSKeyNotAccessibleFault"): "its last snapshot is made whatever becomes of its key",
     ("DeleteDBInstance", "KMSKeyNotAccessibleFault"): "there is no snapshot to encrypt",
+    ("ModifyDBInstance", "KMSKeyNotAccessibleFault"): "while its key is disabled: test_keys.py",
     ("RebootDBInstance", "KMSKeyNotAccessibleFault"): "while its key is disabled: test_keys.py",
     ("StartDBCluster", "InvalidDBInstanceStateFault"): "the instances of a stopped cluster are stopped",
     ("ModifyDBClusterEndpoint", "InvalidDBClusterEndpointStateFault"): "while an endpoint is made: EndpointStateTests.swift",

@@ -150,6 +150,8 @@ def test_a_cluster_under_a_key(own):
     # A running cluster continues without its master key, but cannot restart.
     kms.disable_key(KeyId=key["KeyId"])
     refused(rds.reboot_db_instance, "KMSKeyNotAccessibleFault", DBInstanceIdentifier=f"{name}-1")
+    refused(rds.modify_db_instance, "KMSKeyNotAccessibleFault", DBInstanceIdentifier=f"{name}-1",
+            DBInstanceClass="db.r6g.2xlarge", ApplyImmediately=True)
     with pytest.raises(Failed, match="is disabled"):
         region.command("failover", name)
     assert ask(own, name, "SELECT count(*) FROM t") == 1000

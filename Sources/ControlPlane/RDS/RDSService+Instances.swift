@@ -269,7 +269,14 @@ extension RDSService {
         let name = try input.required("DBInstanceIdentifier")
         try input.refuse(Self.unsupported)
         try refuseClusterProperties(input)
-        let input = try await checkingInsights(input, of: cluster(instance(name, in: state).cluster, in: state).engine)
+        let current = try instance(name, in: state)
+        let input = try await checkingInsights(input, of: cluster(current.cluster, in: state).engine)
+        // A change of class restarts the engine, which needs its key to start again.
+        if input.boolean("ApplyImmediately") == true,
+            let wanted = input.string("DBInstanceClass") ?? current.pendingClass, wanted != current.instanceClass
+        {
+            try await checkKey(of: cluster(current.cluster, in: state))
+        }
         return try await update { state in
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
