@@ -114,6 +114,8 @@ package actor GlobalReconciler {
         guard let followed = told[cluster.resourceID], followed.source != nil, !isNews, found?.isFilled == true else {
             return nil
         }
+        // A switchover to a cluster that is losing its last instance would block writes until it is cancelled.
+        guard keeper.state.members(of: cluster.id).contains(where: { $0.status != .deleting }) else { return nil }
         // A secondary that has lost its replication stream reports an ever-growing lag.
         let lag = writer?.lagMilliseconds.flatMap { $0 < Self.lagSecondsMax * 1000 ? $0 : nil }
         return RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed.lossTerm)
