@@ -164,8 +164,9 @@ let package = Package(
         .target(
             name: "ControlPlane",
             dependencies: [
-                "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                "Files", "Threads", "ClientText", "Accepting", hummingbird, hummingbirdCore, hummingbirdTLS,
+                "AWSProtocol", "Engines", "Keyring", "NetworkModel", "MySQLWire", "PostgresWire", "ProxyCore",
+                "SQLClient", "Files", "Threads", "ClientText", "Accepting", hummingbird, hummingbirdCore,
+                hummingbirdTLS,
                 serviceLifecycle, httpTypes, httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
             ], swiftSettings: management),
         // Programs.

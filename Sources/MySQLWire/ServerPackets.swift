@@ -40,6 +40,10 @@ public struct MySQLServerError: Error, Equatable, Sendable {
     public var state: String
     public var message: String
 
+    /// The codes for a wrong password (1045, 1698), an expired one (1820, 1862) and a locked account (3118 in MySQL,
+    /// 4151 in MariaDB).
+    public static let refusedLoginCodes: [UInt16] = [1045, 1698, 1820, 1862, 3118, 4151]
+
     public init(code: UInt16, state: String, message: String) {
         self.code = code
         self.state = state

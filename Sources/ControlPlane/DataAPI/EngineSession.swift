@@ -3,6 +3,7 @@
 internal import ClientText
 internal import Engines
 internal import Foundation
+internal import MySQLWire
 
 /// Runs statements on an engine through its socket or its client program. Calls block for seconds at most. A statement
 /// that waits longer, for example on a client's open transaction, fails and leaves nothing behind in the engine.
@@ -99,7 +100,7 @@ struct EngineSession: Sendable {
 
     /// Whether MariaDB has refused the master user: a wrong or expired password, or a locked account.
     static func isRefusal(_ error: any Error) -> Bool {
-        [1045, 1820, 1862, 3118, 4151].contains { "\(error)".contains("ERROR \($0) ") }
+        MySQLServerError.refusedLoginCodes.contains { "\(error)".contains("ERROR \($0) ") }
     }
 
     /// Creates a database if it does not exist.

@@ -125,8 +125,7 @@ package final class MariaSession {
 
     private func refusal(_ packet: ByteBuffer, of what: String) -> EngineError {
         guard let error = try? MySQLServerError(reading: packet) else { return malformed }
-        // Access denied (two codes), password expired, account locked.
-        let cause: EngineError.Cause? = [1045, 1698, 1820, 4151].contains(error.code) ? .loginRefused : nil
+        let cause: EngineError.Cause? = MySQLServerError.refusedLoginCodes.contains(error.code) ? .loginRefused : nil
         return EngineError(
             "\(title) refused \(what): \(error.message) [\(error.code)]", remedy: "see its log", cause: cause)
     }

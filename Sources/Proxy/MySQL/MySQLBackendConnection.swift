@@ -221,7 +221,9 @@ extension MySQLBackendConnection {
     }
 
     static func isLasting(_ error: MySQLServerError) -> Bool {
-        [1044, 1045, 1049, 1130, 1251, 1275, 1524, 1698, 1820, 2059, 3118, 4151].contains(error.code)
+        // The others refuse the database, the client's host or the authentication plugin.
+        MySQLServerError.refusedLoginCodes.contains(error.code)
+            || [1044, 1049, 1130, 1251, 1275, 1524, 2059].contains(error.code)
     }
 
     static func isServerFull(_ error: MySQLServerError) -> Bool { error.code == 1040 }
