@@ -30,6 +30,11 @@ def test_clients_may_use_tls(tls_cluster):
         assert not c.pgconn.ssl_in_use
 
 
+def test_clients_may_begin_with_the_handshake(tls_cluster):
+    with tls_cluster.connect(sslmode="require", sslnegotiation="direct") as c:
+        assert c.pgconn.ssl_in_use and c.execute("SELECT 1").fetchone() == (1,)
+
+
 def test_tls_can_be_required(tls_cluster):
     """This applies to new clients. Existing clients without TLS stay connected."""
     text = tls_cluster.config.read_text()

@@ -55,6 +55,8 @@ final class ListenerContext: Sendable {
         let (chain, key) = try identity(own)
         var configuration = TLSConfiguration.makeServerConfiguration(certificateChain: chain, privateKey: key)
         configuration.minimumTLSVersion = .tlsv12
+        // libpq requires this after a direct handshake. Clients that offer other protocols or none are not refused.
+        configuration.applicationProtocols = ["postgresql"]
         if let authority = files.clientCA {
             configuration.trustRoots = .certificates(try certificates(authority))
             configuration.certificateVerification = .noHostnameVerification

@@ -216,7 +216,10 @@ extension ProxyConfiguration {
         guard result.minConnections <= result.maxConnections else {
             throw Invalid("\(path).min_connections", "is more than the maximum of \(result.maxConnections)")
         }
-        if let seconds = pool.connectionBorrowTimeoutSeconds { result.borrowTimeout = .seconds(seconds) }
+        // With no time at all, clients of an idle pool would fail while their backends are opened.
+        if let seconds = pool.connectionBorrowTimeoutSeconds {
+            result.borrowTimeout = .seconds(seconds == 0 ? 1 : seconds)
+        }
         if let seconds = pool.idleClientTimeoutSeconds { result.idleClientTimeout = .seconds(seconds) }
         if let seconds = pool.connectionAgeSeconds { result.connectionAge = .seconds(seconds) }
         result.initQuery = pool.initQuery.flatMap { $0.isEmpty ? nil : $0 }

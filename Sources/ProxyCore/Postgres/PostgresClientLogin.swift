@@ -82,6 +82,8 @@ public struct PostgresClientLogin {
     private var openings = 0
     /// A request for GSSAPI encryption, one for TLS, and the startup packet. More would let buffers grow without limit.
     private static let openingsMax = 3
+    /// The first byte of a TLS handshake. No startup packet is long enough for its length to begin with it.
+    private static let tlsHandshake: UInt8 = 0x16
     /// Largest message accepted before authentication.
     private static let largestPassword = 65_536
 
@@ -107,6 +109,11 @@ public struct PostgresClientLogin {
     }
 
     private mutating func opening(_ buffer: inout ByteBuffer) throws(PostgresWireError) -> Action {
+        // libpq's `sslnegotiation=direct`. The handshake stays in the buffer.
+        if policy.offersTLS, !tls, openings == 0, buffer.peekInteger(as: UInt8.self) == Self.tlsHandshake {
+            tls = true
+            return .startTLS(ByteBuffer())
+        }
         guard let packet = try StartupPacket.read(from: &buffer) else { return .more }
         openings += 1
         guard openings <= Self.openingsMax else { return failed(.fatal("08P01", "too many encryption requests")) }
