@@ -205,8 +205,8 @@ package final class PostgresLink: EngineLink {
 
     static func startupMessage(user: String, database: String = "postgres", majorVersion: Int?) -> ByteBuffer {
         var pairs = [("user", user), ("database", database)] + settings.map { ($0.key, $0.value) }
-        // A user's login trigger must not refuse or record our sessions. Versions without such triggers reject this.
-        if majorVersion ?? 0 >= 17 { pairs.append(("event_triggers", "off")) }
+        // A user's login trigger must not refuse or record our sessions. Older versions reject these settings.
+        if majorVersion ?? 0 >= 17 { pairs += [("event_triggers", "off"), ("transaction_timeout", "0")] }
         var message = ByteBuffer()
         StartupParameters(pairs: pairs).write(to: &message)
         return message
