@@ -93,3 +93,17 @@ def test_a_client_that_was_told_of_another_machine_is_corrected(lan, make_region
     for _ in range(4):
         ip("neigh", "replace", address, "lladdr", wrong, "nud", "stale", "dev", NAME)
         until("the address is announced", lambda: wrong not in ip("neigh", "show", address), 20)
+
+
+@pytest.mark.long
+def test_a_machine_that_connects_from_another_address_says_so(lan, make_region):
+    machines = machines_on_network(make_region)
+    for zone, peer in ["ba", "ac"]:
+        region, other = machines.by_zone[zone], f"{LAN}.9"
+        assert "misrouting" not in region.status()
+        ip("-n", NAME + zone, "addr", "add", f"{other}/32", "dev", "eth0")
+        try:
+            ip("-n", NAME + zone, "route", "add", ADDRESSES[peer], "dev", "eth0", "src", other)
+            assert f"connects to {ADDRESSES[peer]} from {other}" in region.status()["misrouting"]
+        finally:
+            ip("-n", NAME + zone, "addr", "delete", f"{other}/32", "dev", "eth0")

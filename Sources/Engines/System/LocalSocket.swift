@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import Glibc
+package import Glibc
 
 /// Unix and IPv4 sockets. The caller closes any returned descriptor. Nil means failure, with errno set.
 package enum LocalSocket {
@@ -35,6 +35,24 @@ package enum LocalSocket {
         }
     }
 
+    /// The address from which Linux would connect to a host. Sends nothing.
+    package static func source(towards host: String) -> String? {
+        let discardPort = 9
+        guard let fd = open(AF_INET, SOCK_DGRAM, { fd in withAddress(host, discardPort) { Glibc.connect(fd, $0, $1) } })
+        else { return nil }
+        defer { close(fd) }
+        return withUnsafeBytes(of: address(of: fd).sin_addr) { $0.map { "\($0)" }.joined(separator: ".") }
+    }
+
+    /// The local address of a bound IPv4 socket.
+    package static func address(of fd: Int32) -> sockaddr_in {
+        var (address, length) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
+        withUnsafeMutablePointer(to: &address) { pointer in
+            _ = pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { getsockname(fd, $0, &length) }
+        }
+        return address
+    }
+
     /// Listens on a path, mode 0600, after removing what a dead process left there.
     package static func listen(_ path: String) -> Int32? {
         unlink(path)
@@ -55,7 +73,7 @@ package enum LocalSocket {
 
     /// Whether a TCP port can be bound now.
     package static func isFree(host: String, port: Int) -> Bool {
-        guard let found = open(AF_INET, { fd in take(fd, host, port) }) else { return false }
+        guard let found = open(AF_INET, SOCK_STREAM, { fd in take(fd, host, port) }) else { return false }
         close(found)
         return true
     }
@@ -76,8 +94,9 @@ package enum LocalSocket {
         return withAddress(host, port) { bind(fd, $0, $1) }
     }
 
-    private static func open(_ family: Int32, _ attempt: (Int32) -> Bool) -> Int32? {
-        let fd = socket(family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+    private static func open(_ family: Int32, _ type: __socket_type = SOCK_STREAM, _ attempt: (Int32) -> Bool) -> Int32?
+    {
+        let fd = socket(family, Int32(type.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard fd >= 0 else { return nil }
         guard attempt(fd) else {
             // This is how a blocking connect reports its timeout.

@@ -246,6 +246,10 @@ package struct StatusReport: Codable, Sendable {
     package var network: Network?
     /// The address of the supervisor's machine; omitted in a single-machine region.
     package var supervisor: String?
+    /// Whether each machine serves cluster endpoints at its own address; omitted in a single-machine region.
+    package var servesAtMachines: Bool?
+    /// Why the other machines do not recognize this one's connections, with a remedy; omitted if they do.
+    package var misrouting: String?
     /// Omitted on the supervisor's machine.
     package var host: Host?
     /// Why machines cannot write to their data directory, by zone; omitted if all can.

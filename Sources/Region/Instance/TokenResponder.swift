@@ -24,12 +24,8 @@ package final class TokenResponder: Sendable {
     /// Nil, with errno set, if there is no port.
     package init?() {
         guard let listener = LocalSocket.listen(host: RegionDefaults.host, port: 0) else { return nil }
-        var (address, length) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
-        withUnsafeMutablePointer(to: &address) { pointer in
-            _ = pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { getsockname(listener, $0, &length) }
-        }
         descriptor = listener
-        port = Int(UInt16(bigEndian: address.sin_port))
+        port = Int(UInt16(bigEndian: LocalSocket.address(of: listener).sin_port))
     }
 
     deinit { close(descriptor) }

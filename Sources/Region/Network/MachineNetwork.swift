@@ -48,6 +48,17 @@ package struct MachineNetwork: Sendable {
             })
     }
 
+    /// Explains why connections to one of the peers do not come from `own`. Engines admit the region's machines by
+    /// their addresses.
+    static func misrouting(from own: String, to peers: [String]) -> String? {
+        for peer in peers where !AddressRange.loopback.contains(peer) {
+            guard let source = LocalSocket.source(towards: peer), source != own, source != peer else { continue }
+            return "this machine connects to \(peer) from \(source), not from \(own), so its readers cannot replicate "
+                + "and its endpoints may be refused: give the route to \(peer) `src \(own)` (see ip-route(8))"
+        }
+        return nil
+    }
+
     // MARK: - Reading
 
     static func read() -> MachineNetwork { MachineNetwork(addresses: readAddresses(), gateways: readGateways()) }

@@ -30,7 +30,10 @@ extension Supervisor {
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
             faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks,
             staleCopies: setup.copies.troubles.withLock { $0.isEmpty ? nil : $0 })
-        if !hosts.isEmpty { report.supervisor = setup.address?.description }
+        if let peers = setup.machineHosts, let address = setup.address {
+            (report.supervisor, report.servesAtMachines) = (address.description, setup.servesAtMachines)
+            if !isBrief { report.misrouting = MachineNetwork.misrouting(from: address.host, to: peers) }
+        }
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
         let leftDown = setup.leftDown(of: known)
         if !leftDown.isEmpty { report.leftDown = leftDown }

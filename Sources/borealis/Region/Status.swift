@@ -51,6 +51,7 @@ struct Status: ParsableCommand {
     private func showWarnings(_ report: StatusReport) {
         for fault in report.faults { warn("active fault: \(fault)") }
         for trouble in report.network?.troubles ?? [] { warn(trouble) }
+        if let trouble = report.misrouting { warn(trouble) }
         for (zone, trouble) in (report.failedDisks ?? [:]).sorted(by: <) {
             warn("the disk of zone \(zone)'s machine has failed: \(trouble)")
         }

@@ -128,6 +128,7 @@ struct Up: ParsableCommand {
         defer { fflush(nil) }
         let keys = aws.api && report.host == nil ? Env.awaitKeys(region.directory) : nil
         if json { return try report.printJSON() }
+        if let trouble = report.misrouting { Terminal.note(trouble) }
         if let host = report.host {
             return print(
                 "this machine is the host of zone \(host.zone): the region's supervisor is at \(report.supervisor ?? "-")"
