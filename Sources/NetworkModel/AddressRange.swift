@@ -103,6 +103,14 @@ extension AddressRange {
     package static let allIPv4 = AddressRange([0, 0, 0, 0], bits: 0)
     package static let loopback = AddressRange([127, 0, 0, 0], bits: 8)
 
+    /// Whether the ranges together contain every IPv4 address.
+    package static func coverIPv4(_ ranges: [AddressRange]) -> Bool {
+        let distinct = Set(ranges.filter(\.isIPv4))
+        // Two ranges are either disjoint or nested.
+        let widest = distinct.filter { range in !distinct.contains { $0 != range && $0.contains(range) } }
+        return widest.reduce(0) { $0 + $1.count } == allIPv4.count
+    }
+
     /// Whether an allowlist admits a client.
     ///
     /// - Parameters:

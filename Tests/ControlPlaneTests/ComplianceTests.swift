@@ -59,6 +59,22 @@ import Testing
         #expect(try Self.judge(rule, state, [observed]) == [false])
         observed.allowed = [.loopback]
         #expect(try Self.judge(rule, state, [observed]) == [true])
+        observed.allowed = ["0.0.0.0/1", "0.0.0.0/2", "64.0.0.0/2"].compactMap { AddressRange($0) }
+        #expect(try Self.judge(rule, state, [observed]) == [true])
+        observed.allowed?.append(try #require(AddressRange("128.0.0.0/1")))
+        #expect(try Self.judge(rule, state, [observed]) == [false])
+    }
+
+    @Test func `an open proxy makes its cluster noncompliant`() async throws {
+        let (fixture, rule) = (try await ServiceFixture(), "rds-cluster-clients-restricted")
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("shop"))
+        _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
+        try await fixture.reconcile(ScriptedPlane()) { $0.clusters["shop"]?.status == .available }
+        var observed = try await Self.cluster().1
+        (observed.isPublic, observed.allowed) = (true, [.loopback])
+        #expect(try Self.judge(rule, fixture.keeper.state, [observed]) == [true])
+        _ = try await fixture.perform("RegisterDBProxyTargets", ["DBProxyName": "p", "DBClusterIdentifiers": ["shop"]])
+        #expect(try Self.judge(rule, fixture.keeper.state, [observed]) == [false])
     }
 
     @Test func `a conditional deny does not hide an administrator`() async throws {

@@ -74,8 +74,12 @@ extension ComplianceRule {
             cluster, facts in
             guard let observed = facts.observed(cluster) else { return nil }
             guard observed.isPublic else { return (true, "it listens on loopback only") }
-            guard let allowed = observed.allowed else {
+            guard let allowed = observed.allowed, !AddressRange.coverIPv4(allowed) else {
                 return (false, "it allows 0.0.0.0/0: restrict \(cluster.securityGroups.joined(separator: ", "))")
+            }
+            // A proxy needs no rule to reach its cluster.
+            if let (proxy, groups) = facts.state.openProxy(of: cluster) {
+                return (false, "its proxy \(proxy) allows 0.0.0.0/0: restrict \(groups.joined(separator: ", "))")
             }
             return (
                 true, "it allows " + (allowed.isEmpty ? "no clients" : allowed.map { "\($0)" }.joined(separator: ", "))
@@ -197,4 +201,17 @@ extension ComplianceRule {
             return (true, "\(check.records) records since \(first); the newest has the hash \(hash)")
         },
     ]
+}
+
+extension DesiredState {
+    /// One of a cluster's proxies that has an endpoint open to all addresses, and that endpoint's security groups.
+    fileprivate func openProxy(of cluster: ClusterRecord) -> (id: String, groups: [String])? {
+        for proxy in proxies.values.sorted(by: { $0.id < $1.id }) where self.cluster(of: proxy)?.id == cluster.id {
+            let open = ([proxy.securityGroups] + endpoints(of: proxy).map(\.securityGroups)).first { groups in
+                allowedClients(of: groups, at: proxy.family.port).map(AddressRange.coverIPv4) ?? true
+            }
+            if let open { return (proxy.id, open) }
+        }
+        return nil
+    }
 }

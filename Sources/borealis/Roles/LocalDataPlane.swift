@@ -56,7 +56,7 @@ struct LocalDataPlane: DataPlane {
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == .locked
             observed.isStopped = cluster.status == .stopped
-            observed.isPublic = report.network != nil || report.supervisor != nil
+            observed.isPublic = report.network != nil || report.servesAtMachines == true
             observed.allowed = cluster.allowed
             observed.readers = cluster.readers.map { Self.observed($0, .reader, directory) }
             observed.failover = cluster.failover.map {
