@@ -79,6 +79,28 @@ def test_lost_access_keys_are_not_replaced_silently(etcd):
         api.wait_answers()
 
 
+@pytest.mark.long
+def test_another_regions_state_is_refused(etcd, etcd_api):
+    with running("--no-demo", "--state", f"{etcd}/one") as other:
+        until("the reason is given", lambda: any(
+            "belong to another region" in (process.get("reason") or "") for process in other.region.status()["processes"]))
+
+
+@pytest.mark.long
+def test_a_leader_notices_that_etcd_has_lost_commits(etcd):
+    """As after a snapshot is restored, the leader's key is unchanged, but the latest commit is not the leader's."""
+    with running("--no-demo", "--state", f"{etcd}/restored") as api:
+        api.wait_answers()
+        iam, first = api.client("iam", ONCE), api.region.process("control")
+        iam.create_user(UserName="ada")
+        call(etcd, "kv/put", key=b64("/borealis/restored/owner"), ignore_value=True)
+        with pytest.raises((BotoCoreError, ClientError)):
+            iam.create_user(UserName="bob")
+        until("the control plane restarts", lambda: api.region.process("control") not in (first, None))
+        api.wait_answers()
+        assert [user["UserName"] for user in iam.list_users()["Users"]] == ["ada"]
+
+
 def test_the_state_store_cannot_be_changed(etcd_api):
     with pytest.raises(Failed) as error:
         etcd_api.region.command("up", "--state", "sqlite", "--data", etcd_api.region.directory)

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import ClientText
+internal import Crypto
 internal import Files
 package import Foundation
 internal import Keyring
@@ -37,6 +39,9 @@ package struct AccessKeys: Codable, Sendable, Equatable {
     static func makeID() -> String { "AKIA" + RandomText.base32(16) }
 
     static func makeSecret() -> String { RandomText.alphanumerics(40) }
+
+    /// The same for all control planes of a region, and no secret.
+    var fingerprint: String { Array(SHA256.hash(data: Data("fingerprint".utf8) + sealingKey)).hexadecimal }
 
     /// A copy without the users and policies, which have moved to the desired state.
     package var withoutUsers: AccessKeys {

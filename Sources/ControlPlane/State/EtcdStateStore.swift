@@ -11,8 +11,12 @@ internal import Synchronization
 /// nothing, even before it notices.
 ///
 ///     PREFIX/leader            the leader's name; deleted when its lease ends
+///     PREFIX/owner             identifies the region; every commit that writes a key writes it again
 ///     PREFIX/doc/KIND/ID       a document
 ///     PREFIX/batch/N           changes of a commit that is too large for one etcd transaction
+///
+/// Commits also compare the owner key's revision. A snapshot of etcd includes the leader key, so the leader would not
+/// notice otherwise that one was restored.
 ///
 /// etcd allows 128 operations per transaction. A larger commit is first stored as a batch, in one transaction, and then
 /// applied from there. `load` finishes any batch that it finds, so large commits are atomic too.
@@ -32,37 +36,57 @@ package final class EtcdStateStore: StateStore {
     private let lease: Int64
     /// The revision at which the leader's key was written.
     private let token: Int64
+    private let owner: Data
+    /// The revision at which the owner key was last written. The caller makes one commit at a time.
+    private let latest: Atomic<Int64>
     private let isLost = Atomic<Bool>(false)
     private let leaseEnd = Mutex(ContinuousClock.now + .seconds(EtcdStateStore.leaseSeconds))
 
-    private init(client: EtcdClient, prefix: String, lease: Int64, token: Int64) {
+    private init(client: EtcdClient, prefix: String, owner: Data, lease: Int64, token: Int64) {
         self.client = client
+        self.owner = owner
+        latest = Atomic(token)
         self.prefix = prefix
         self.lease = lease
         self.token = token
     }
 
     private var leaderKey: String { "\(prefix)leader" }
+    private var ownerKey: String { "\(prefix)owner" }
 
     // MARK: - Leadership
 
     /// Waits until this control plane is the leader.
     ///
-    /// - Parameter name: identifies this control plane across restarts. The caller ensures that no other process uses
-    ///   it, so a restarted leader can take over immediately.
+    /// - Parameters:
+    ///   - name: identifies this control plane across restarts. The caller ensures that no other process uses it, so a
+    ///     restarted leader can take over immediately.
+    ///   - keys: identify the region
+    /// - Throws: if the state is another region's
     package static func lead(
-        _ address: EtcdAddress, _ security: EtcdSecurity, name: String, logger: Logger
+        _ address: EtcdAddress, _ security: EtcdSecurity, name: String, keys: AccessKeys, logger: Logger
     ) async throws -> EtcdStateStore {
         let client = EtcdClient(servers: address.servers, tls: address.isSecure ? try security.tls() : nil)
-        let key = "\(address.prefix)leader"
+        let (key, ownerKey, owner) = ("\(address.prefix)leader", "\(address.prefix)owner", Data(keys.fingerprint.utf8))
         var isPatient = false
         while true {
+            let found = try await client.get(ownerKey)
+            guard found == nil || found?.value == owner else {
+                throw ControlError(
+                    "the keys under \(address.prefix) in etcd belong to another region",
+                    remedy: "give each region its own name, as in --state etcd://host:port/NAME; "
+                        + "if the other region is gone, delete those keys")
+            }
             let holder = try await client.get(key)
             if holder == nil || holder?.value == Data(name.utf8) {
                 let lease = try await client.grantLease(seconds: leaseSeconds)
                 let condition = holder.map { EtcdClient.Condition.revision(key, $0.modRevision) } ?? .absent(key)
-                if let token = try await client.commit(if: [condition], [.put(key, Data(name.utf8), lease: lease)]) {
-                    return EtcdStateStore(client: client, prefix: address.prefix, lease: lease, token: token)
+                if let token = try await client.commit(
+                    if: [condition, found == nil ? .absent(ownerKey) : .value(ownerKey, owner)],
+                    [.put(ownerKey, owner), .put(key, Data(name.utf8), lease: lease)])
+                {
+                    return EtcdStateStore(
+                        client: client, prefix: address.prefix, owner: owner, lease: lease, token: token)
                 }
                 try await client.revokeLease(lease)
             } else if !isPatient {
@@ -158,21 +182,27 @@ package final class EtcdStateStore: StateStore {
 
     private func write(_ changes: [EtcdClient.Change]) async throws {
         guard !isLost.load(ordering: .acquiring) else { throw LeadershipLost() }
+        // A full etcd still accepts a transaction that only removes keys.
+        let isWriting = changes.contains { if case .put = $0 { true } else { false } }
         let revision: Int64?
         do {
-            revision = try await client.commit(if: [.revision(leaderKey, token)], changes)
+            revision = try await client.commit(
+                if: [.revision(leaderKey, token), .revision(ownerKey, latest.load(ordering: .acquiring))],
+                isWriting ? changes + [.put(ownerKey, owner)] : changes)
         } catch let error as EtcdClient.Ambiguity {
             isLost.store(true, ordering: .releasing)
             throw error
         }
-        guard revision != nil else {
+        guard let revision else {
             isLost.store(true, ordering: .releasing)
             throw LeadershipLost()
         }
+        if isWriting { latest.store(revision, ordering: .releasing) }
     }
 }
 
-/// This control plane is no longer the leader: it was replaced, its lease ended, or a commit's outcome is unknown.
+/// This control plane is no longer the leader: it was replaced, its lease ended, a commit's outcome is unknown, or etcd
+/// has lost commits.
 package struct LeadershipLost: Error, CustomStringConvertible {
     package init() {}
 

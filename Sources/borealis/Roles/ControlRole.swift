@@ -51,7 +51,7 @@ struct ControlRole: ParsableCommand {
         let leadership = Leadership()
         Task {
             do {
-                let store = try await Self.store(configuration, leadership, logger: log)
+                let store = try await Self.store(configuration, keys, leadership, logger: log)
                 let network = configuration.network.map {
                     NetworkPlace(range: $0.range, host: $0.host, certificate: $0.certificate, key: $0.key)
                 }
@@ -89,7 +89,7 @@ struct ControlRole: ParsableCommand {
     /// Opens the state store: a local file, or etcd once this control plane is the leader. On losing leadership the
     /// process exits, is restarted and waits again.
     private static func store(
-        _ configuration: ControlConfiguration, _ leadership: Leadership, logger: Logger
+        _ configuration: ControlConfiguration, _ keys: AccessKeys, _ leadership: Leadership, logger: Logger
     ) async throws -> any StateStore {
         guard let address = EtcdAddress(configuration.store) else {
             return try SQLiteStateStore(path: configuration.store)
@@ -97,7 +97,7 @@ struct ControlRole: ParsableCommand {
         let name = "\(ProcessInfo.processInfo.hostName):\(configuration.lock)"
         let files = configuration.storeFiles
         let security = EtcdSecurity(authority: files?.authority, certificate: files?.certificate, key: files?.key)
-        let store = try await EtcdStateStore.lead(address, security, name: name, logger: logger)
+        let store = try await EtcdStateStore.lead(address, security, name: name, keys: keys, logger: logger)
         leadership.begin(store)
         Task {
             await store.keepLeading()
