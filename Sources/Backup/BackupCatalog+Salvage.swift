@@ -3,11 +3,16 @@
 internal import LayerCore
 internal import LayerStore
 internal import ObjectStore
-internal import VolumeModel
+package import VolumeModel
 
 /// Objects can vanish from a store, through a bucket's lifecycle rule for example. Because backups are incremental, one
 /// missing layer would otherwise spoil every later restore point.
 extension BackupCatalog {
+    /// Whether the store has every manifest and layer of a restore point. Layers are listed, not read.
+    package func isWhole(_ point: RestorePoint, of volume: VolumeID) throws -> Bool {
+        try point.groups.allSatisfy { try salvage(GroupID($0.group), of: volume, from: $0).isWhole }
+    }
+
     /// The part of an archived group that the next backup can build on. Layers are listed, not read.
     ///
     /// That backup will overwrite no layer in the store: a later restore point may be lost, and be put back.

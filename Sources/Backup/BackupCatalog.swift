@@ -46,7 +46,7 @@ package struct BackupCatalog: Sendable {
 
     private func damaged(_ name: String, _ what: String) -> ObjectStoreError {
         ObjectStoreError(
-            "\(store.address)/\(name) is damaged: \(what)",
+            "\(store.location(of: name)) is damaged: \(what)",
             remedy: "put back a good copy; removing it gives up the backups that it describes", isDamage: true)
     }
 
@@ -173,7 +173,7 @@ package struct BackupCatalog: Sendable {
     func segment(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) throws -> ArchivedSegment {
         let name = Self.name(volume, group, manifest: manifest)
         guard let data = try store.get(name) else {
-            throw ObjectStoreError("\(store.address)/\(name) is missing", remedy: "choose another time or snapshot")
+            throw ObjectStoreError("\(store.location(of: name)) is missing", remedy: "choose another time or snapshot")
         }
         return try ArchivedSegment(volume, group, decoding: content(ofManifest: name, data))
     }

@@ -32,6 +32,11 @@ package struct ListedObject: Sendable {
 }
 
 extension ObjectStore {
+    /// Where an object is, for messages. A bucket's options are left out.
+    package func location(of name: String) -> String {
+        "\(address.hasPrefix("/") ? address[...] : address.prefix { $0 != "?" })/\(name)"
+    }
+
     /// Returns the names with this prefix that sort after `start`, in ascending order.
     package func list(_ prefix: String, after start: String) throws -> [String] {
         try objects(prefix, after: start).map(\.name).sorted()

@@ -362,6 +362,15 @@ def test_backtrack_from_a_backup(make_region, layout):
         metadata.execute("UPDATE volume SET isRemoved = 1 WHERE id IN (SELECT volume FROM backtrack)")
     with region.connect() as connection:
         connection.execute("INSERT INTO kept VALUES (2)")
+        # If the backup is incomplete, the cluster keeps running.
+        layers = list(region.directory.glob("backups/vol-*/g*/layer-*"))
+        for layer in layers:
+            layer.rename(layer.with_name(f"away-{layer.name}"))
+        with pytest.raises(Failed, match="is missing objects"):
+            region.command("backtrack", "--cluster", "demo", "--to", then)
+        assert connection.execute("SELECT count(*) FROM kept").fetchone() == (2,)
+        for layer in layers:
+            layer.with_name(f"away-{layer.name}").rename(layer)
     region.command("backtrack", "--cluster", "demo", "--to", then)
     assert query(region.url, "SELECT count(*) FROM kept") == (1,)
     assert (region.directory / "instances/demo-1/restore.log").exists()

@@ -66,6 +66,17 @@ extension Backups {
         return origin(volume, found.lsn, time, note)
     }
 
+    /// Throws if objects that a restore needs are missing. The restore would find that out only when it reaches them.
+    func checkIsWhole(_ source: RestoreSource) throws {
+        guard let volume = VolumeID(text: source.volume), let point = try catalog.point(source.point, of: volume),
+            try catalog.isWhole(point, of: volume)
+        else {
+            throw RegionError(
+                "the backup of that time is missing objects in \(store.location(of: source.volume))",
+                remedy: "put back what `borealis backup verify` names, or choose another time")
+        }
+    }
+
     /// - Throws: if it was changed in the store
     func authenticPoint(_ lsn: UInt64, of volume: VolumeID, _ note: ClusterNote) throws -> RestorePoint? {
         try catalog.authenticated(by: note.backupKey(of: volume, setup.keyring)).point(lsn, of: volume)
@@ -78,7 +89,7 @@ extension Backups {
         let note = try snapshot.cluster.opened(for: volume, setup.keyring)
         guard try pin(snapshot.lsn, of: volume) else {
             throw RegionError(
-                "the data of snapshot \(name) is missing from \(store.address)/\(volume)",
+                "the data of snapshot \(name) is missing from \(store.location(of: "\(volume)"))",
                 remedy: "put it back, or choose another snapshot")
         }
         var origin = origin(volume, snapshot.lsn, snapshot.moment, note)

@@ -145,7 +145,7 @@ final class Backups: Sendable {
     func damage(of volume: VolumeID) -> String? {
         let lost = state.withLock { $0.volumes[volume]?.lost ?? [] }
         return lost.first.map { name in
-            "missing or damaged: \(store.address)/\(name)\(lost.count > 1 ? " and \(lost.count - 1) more" : "") "
+            "missing or damaged: \(store.location(of: name))\(lost.count > 1 ? " and \(lost.count - 1) more" : "") "
                 + "(older snapshots and restore points may be unusable; check what deletes from the store, and "
                 + "put it back, or `borealis backup delete` the snapshots that need it: see `borealis backup verify`)"
         }
@@ -292,7 +292,8 @@ final class Backups: Sendable {
     func recogniseStore() throws {
         let setting = "store \(store.address)"
         let known = try setup.metadata.setting(setting)
-        let found = try store.get("store").map { String(decoding: $0, as: UTF8.self) }
+        // An operator may have written it, with a line feed.
+        let found = try store.get("store").map { String(decoding: $0, as: UTF8.self).filter { !$0.isWhitespace } }
         if let known, found == known { return }
         // Anything cached came from a different store.
         state.withLock { state in
@@ -304,13 +305,13 @@ final class Backups: Sendable {
             guard found != nil else {
                 throw RegionError(
                     "the backup store \(store.address) has no ID",
-                    remedy: "mount its disk; if it was emptied, write \(known) into \(store.address)/store")
+                    remedy: "mount its disk; if it was emptied, write \(known) into \(store.location(of: "store"))")
             }
             // If the disk was mounted late, nothing is lost with the id on its mount point.
             guard try setup.metadata.setting(unusedSetting) == known else {
                 throw RegionError(
                     "the backup store \(store.address) is not the one that this region has used",
-                    remedy: "mount the right disk; to use this one, write \(known) into \(store.address)/store")
+                    remedy: "mount the right disk; to use this one, write \(known) into \(store.location(of: "store"))")
             }
         }
         let name = found ?? String(UInt64.random(in: 1 ... .max), radix: 16)

@@ -131,6 +131,8 @@ extension Supervisor {
         }
         let request = RestoreRequest(source: "\(span.volume)", time: Double(moment) / 1_000_000)
         let origin = try waitingForObjectStore { try backups.origin(of: request, durableEnd) }
+        // The cluster is about to stop, and would stay down.
+        try waitingForObjectStore { try backups.checkIsWhole(origin.source) }
         let nodes = try checkNodes(of: cluster)
         let volume = try setup.newVolume(groupBytes: current.groupBytes, under: masterKey)
         try setup.metadata.begin(volume)
