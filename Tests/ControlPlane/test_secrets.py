@@ -52,6 +52,18 @@ def test_secret_lifecycle(api):
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
 
 
+def test_versions_are_listed_and_the_default_key_may_be_named(api):
+    """Terraform's `secret_string_wo` waits for its version to be listed."""
+    secrets, name, key = api.client("secretsmanager"), api.name("versions"), "alias/aws/secretsmanager"
+    first = secrets.create_secret(Name=name, SecretString="one", KmsKeyId=key)["VersionId"]
+    second = secrets.put_secret_value(SecretId=name, SecretString="two")["VersionId"]
+    listed = secrets.list_secret_version_ids(SecretId=name)["Versions"]
+    assert {v["VersionId"]: v["VersionStages"] for v in listed} == {first: ["AWSPREVIOUS"], second: ["AWSCURRENT"]}
+    assert secrets.describe_secret(SecretId=name)["KmsKeyId"] == key
+    refused("InvalidParameterCombination", secrets.update_secret, SecretId=name, KmsKeyId="alias/mine")
+    secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
+
+
 def test_a_request_that_is_repeated_makes_no_second_secret(api):
     """A client that missed the response resends the same token."""
     secrets, name = api.client("secretsmanager"), api.name("app/db")

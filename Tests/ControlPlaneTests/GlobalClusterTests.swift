@@ -46,6 +46,23 @@ import Testing
             global.members.map(\.cluster) == ["c"] && fixture.keeper.state.clusters["c"]?.globalCluster == global.id)
     }
 
+    @Test func `a global cluster reads back as Terraform wrote it`() async throws {
+        let fixture = try await ServiceFixture()
+        let (name, lifecycle): (AWSValue, _) = (
+            ["GlobalClusterIdentifier": "world"], "open-source-rds-extended-support-disabled"
+        )
+        _ = try await fixture.perform(
+            "CreateGlobalCluster", name.with(["EngineVersion": "15", "EngineLifecycleSupport": .string(lifecycle)]))
+        let changed = try await fixture.perform("ModifyGlobalCluster", name.with(["EngineVersion": "15"]))
+        #expect(changed["GlobalCluster"]?["EngineLifecycleSupport"]?.string == lifecycle)
+        for (version, code) in [("15.0", "InvalidParameterValue"), ("16", "InvalidParameterCombination")] {
+            let refusal = await #expect(throws: AWSError.self) {
+                try await fixture.perform("ModifyGlobalCluster", name.with(["EngineVersion": .string(version)]))
+            }
+            #expect(refusal?.code == code)
+        }
+    }
+
     @Test func `a peer's record is ignored if its counters could overflow`() async throws {
         var (late, busy) = try await (global(), global())
         (late.term.number, busy.revision) = (.max, .max)

@@ -69,7 +69,7 @@ extension CloudWatchService {
         }
         let fewSamples = input.string("EvaluateLowSampleCountPercentile")
         guard fewSamples == nil || fewSamples == "evaluate" else {
-            throw .invalidValue("EvaluateLowSampleCountPercentile can only be evaluate in this region.")
+            throw .invalidValue("EvaluateLowSampleCountPercentile supports only the value `evaluate` in this region.")
         }
         let now = Timestamp.now
         return AlarmRecord(

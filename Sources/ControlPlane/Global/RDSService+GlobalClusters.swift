@@ -28,7 +28,7 @@ extension RDSService {
         }
         let engine = try source.map { try cluster($0, in: state).engine } ?? .postgres
         let offer = try offer(input.string("Engine") ?? engine.awsName, version: input.string("EngineVersion"))
-        let tags = try input.tags()
+        let (tags, lifecycle) = (try input.tags(), try Self.lifecycle(input))
         let databaseName = try Self.databaseName(input, offer.kind)
         return try await update { state in
             guard state.globalCluster(named: name) == nil else {
@@ -44,6 +44,7 @@ extension RDSService {
                 databaseName: databaseName, isDeletionProtected: input.boolean("DeletionProtection") ?? false,
                 tags: tags,
                 term: GlobalClusterRecord.Term(number: 1, region: account.region))
+            global.engineLifecycleSupport = lifecycle
             if let source {
                 var record = try cluster(source, in: state)
                 try checkAvailable(record)
@@ -142,6 +143,7 @@ extension RDSService {
                 }),
         ]
         if let name = global.databaseName { fields["DatabaseName"] = .string(name) }
+        if let lifecycle = global.engineLifecycleSupport { fields["EngineLifecycleSupport"] = .string(lifecycle) }
         if let transition {
             let places = [("FromDbClusterArn", transition.from), ("ToDbClusterArn", transition.to)]
             var shown: [String: AWSValue] = [
@@ -192,7 +194,13 @@ extension RDSService {
 
     private func modifyGlobalCluster(_ input: Input) async throws -> AWSValue {
         let global = try named(input)
-        if let version = input.string("EngineVersion"), version != global.engineVersion {
+        let engine = try offer(global.engine, version: nil).kind
+        let major = engine.major(of: global.engineVersion)
+        if let version = input.string("EngineVersion"), version != global.engineVersion, version != major {
+            // Terraform retries for an hour and a half unless it finds these words.
+            guard engine.major(of: version) != major else {
+                throw AWSError.invalidValue("ModifyGlobalCluster doesn't support minor version upgrades.")
+            }
             throw AWSError.invalidCombination(
                 "EngineVersion cannot be changed: remove the members, upgrade the primary and add new secondaries.")
         }

@@ -50,6 +50,7 @@ package struct GlobalClusterRecord: StateRecord {
     package var engine: String
     package var engineVersion: String
     package var databaseName: String?
+    package var engineLifecycleSupport: String?
     package var isDeletionProtected: Bool
     package var tags: [Tag]
     package var term: Term

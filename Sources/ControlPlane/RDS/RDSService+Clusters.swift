@@ -201,15 +201,18 @@ extension RDSService {
         }
     }
 
+    static func lifecycle(_ input: Input) throws(AWSError) -> String? {
+        guard let lifecycle = input.string("EngineLifecycleSupport") else { return nil }
+        guard lifecycles.contains(lifecycle) else {
+            throw .invalidValue("Invalid value \(lifecycle) for EngineLifecycleSupport.")
+        }
+        return lifecycle
+    }
+
     /// What creation and modification have in common.
     private func change(_ cluster: inout ClusterRecord, _ input: Input) throws {
         try checkFixed(input)
-        if let lifecycle = input.string("EngineLifecycleSupport") {
-            guard Self.lifecycles.contains(lifecycle) else {
-                throw AWSError.invalidValue("Invalid value \(lifecycle) for EngineLifecycleSupport.")
-            }
-            cluster.engineLifecycleSupport = lifecycle
-        }
+        if let lifecycle = try Self.lifecycle(input) { cluster.engineLifecycleSupport = lifecycle }
         if let port = try input.integer("Port", in: 1150...65535) { cluster.port = port }
         if let days = try input.integer("BackupRetentionPeriod", in: 1...35) { cluster.backupRetentionDays = days }
         try changeBacktrack(of: &cluster, input)

@@ -7,9 +7,6 @@ internal import Foundation
 ///
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/rds-secrets-manager.html>
 extension RDSService {
-    /// AWS's alias for the default key of secrets. No other key is supported for them here.
-    private static let secretKey = "alias/aws/secretsmanager"
-
     /// The password given for a new cluster, or nil if the region should generate one.
     func chosenPassword(_ input: Input) throws(AWSError) -> String? {
         let isManaged = input.boolean("ManageMasterUserPassword") == true
@@ -79,10 +76,10 @@ extension RDSService {
         guard isManaged else {
             throw .invalidCombination("MasterUserSecretKmsKeyId can only be specified with ManageMasterUserPassword.")
         }
-        guard account.keyName(key) == Self.secretKey else {
+        guard account.keyName(key) == SecretRecord.defaultKey else {
             throw .invalidCombination(
                 "MasterUserSecretKmsKeyId \(key.prefix(200)) is not supported by this region: omit it to use "
-                    + "the key \(Self.secretKey).")
+                    + "the key \(SecretRecord.defaultKey).")
         }
     }
 
@@ -91,7 +88,7 @@ extension RDSService {
         guard let name = cluster.masterSecret, let secret = state.secrets[name] else { return nil }
         return .structure([
             "SecretArn": .string(secret.arn(account)), "SecretStatus": .string(cluster.secretStatus(secret, now: .now)),
-            "KmsKeyId": .string(account.keyARN(Self.secretKey)),
+            "KmsKeyId": .string(account.keyARN(SecretRecord.defaultKey)),
         ])
     }
 }

@@ -6,6 +6,8 @@ package import Foundation
 /// A Secrets Manager secret with its current, previous and pending values, all sealed.
 package struct SecretRecord: StateRecord {
     package static let kind = "secret"
+    /// AWS's alias for the default key of secrets. No other key is supported for them here.
+    static let defaultKey = "alias/aws/secretsmanager"
 
     package struct Version: Codable, Equatable, Sendable {
         /// The `VersionId`, which the client may choose.
@@ -21,6 +23,8 @@ package struct SecretRecord: StateRecord {
     /// The six letters after the name in the ARN, which distinguish a recreated secret from its predecessor.
     package var suffix: String
     package var description: String?
+    /// `defaultKey` or its ARN, if the client named it. Terraform expects to read back what it wrote.
+    package var key: String?
     /// `AWSCURRENT`; nil until a value was put.
     package var current: Version?
     /// `AWSPREVIOUS`.

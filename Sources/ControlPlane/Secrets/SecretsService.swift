@@ -31,6 +31,7 @@ struct SecretsService: HandlerService {
         "GetSecretValue": { try $0.value($1) },
         "DescribeSecret": { try $0.describeOne($1) },
         "ListSecrets": { try $0.list($1) },
+        "ListSecretVersionIds": { try $0.listVersions($1) },
         "DeleteSecret": { try await $0.delete($1) },
         "RestoreSecret": { try await $0.restore($1) },
         "RotateSecret": { try await $0.rotate($1) },
@@ -43,7 +44,8 @@ struct SecretsService: HandlerService {
     // MARK: - Creating and modifying
 
     private func create(_ input: Input) async throws -> AWSValue {
-        try input.refuse(["KmsKeyId", "Type", "CrossAccountPrimaryARN"])
+        try input.refuse(["Type", "CrossAccountPrimaryARN"])
+        let key = try key(input)
         guard (input.structures("AddReplicaRegions") ?? []).isEmpty else {
             throw fault("InvalidParameterException", "Replicating secrets to other regions is not supported.")
         }
@@ -57,6 +59,7 @@ struct SecretsService: HandlerService {
         var secret = SecretRecord(
             id: name, suffix: RandomText.alphanumerics(6), description: input.string("Description"), created: now,
             changed: now, tags: try input.tags())
+        secret.key = key
         secret.current = try version(input, of: secret, now)
         let made = secret
         return try await keeper.update { state in
@@ -84,6 +87,15 @@ struct SecretsService: HandlerService {
         }
     }
 
+    private func key(_ input: Input) throws(AWSError) -> String? {
+        guard let key = input.nonEmpty("KmsKeyId") else { return nil }
+        guard account.keyName(key) == SecretRecord.defaultKey else {
+            throw .invalidCombination(
+                "KmsKeyId is not supported by this region, except for \(SecretRecord.defaultKey).")
+        }
+        return key
+    }
+
     /// Whether the request is a retry of the one that created `known`.
     private func isRepeated(_ made: SecretRecord, _ known: SecretRecord) throws -> Bool {
         guard let new = made.current, let old = known.current, new.id == old.id else { return false }
@@ -107,8 +119,10 @@ struct SecretsService: HandlerService {
     }
 
     private func update(_ input: Input) async throws -> AWSValue {
-        try input.refuse(["KmsKeyId", "Type"])
+        try input.refuse(["Type"])
+        let key = try key(input)
         return try await change(input) { secret in
+            if input.has("KmsKeyId") { secret.key = key }
             if let text = input.string("Description") { secret.description = text }
         }
     }
@@ -298,6 +312,16 @@ struct SecretsService: HandlerService {
         .structure(describe(try find(input, in: keeper.state), versions: "VersionIdsToStages"))
     }
 
+    private func listVersions(_ input: Input) throws -> AWSValue {
+        let secret = try find(input, in: keeper.state)
+        return try Page(input, Self.pages).answer(secret.versions, as: "Versions", key: \.version.id) {
+            [
+                "VersionId": .string($0.version.id), "VersionStages": [.string($0.stage)],
+                "CreatedDate": .timestamp($0.version.created),
+            ]
+        }.with(["ARN": .string(secret.arn(account)), "Name": .string(secret.id)])
+    }
+
     /// Secrets have no resource policies, but Terraform asks for one whenever it reads a secret.
     private func policy(_ input: Input) throws -> AWSValue {
         let secret = try find(input, in: keeper.state)
@@ -351,6 +375,7 @@ struct SecretsService: HandlerService {
             "Tags": AWSValue(tags: secret.tags), versions: .structure(stages),
         ]
         if let text = secret.description { fields["Description"] = .string(text) }
+        if let key = secret.key { fields["KmsKeyId"] = .string(key) }
         if let deletion = secret.deletion { fields["DeletedDate"] = .timestamp(deletion) }
         if let service = secret.owningService { fields["OwningService"] = .string(service) }
         if let days = secret.rotationDays {
