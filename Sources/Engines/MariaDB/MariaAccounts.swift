@@ -55,6 +55,21 @@ struct MariaAccounts {
         """
     }
 
+    /// For a writer's `init_file`. An administrator without any global privilege gets all of its own back, since no
+    /// other account may be able to grant them. Readers get them through the binlog.
+    ///
+    /// If it was renamed or dropped, no account may be created in its place: that one would have no password. User names
+    /// are case-sensitive, but the column is not.
+    var restoration: String {
+        """
+        SET SESSION sql_log_bin = 1, sql_mode = 'NO_AUTO_CREATE_USER';
+        IF EXISTS (SELECT 1 FROM information_schema.USER_PRIVILEGES \
+        WHERE BINARY GRANTEE = "'\(administrator)'@'%'" AND PRIVILEGE_TYPE = 'USAGE') \
+        THEN \(mariaGrants.replacing("\n", with: " ")) END IF;
+
+        """
+    }
+
     /// Lets the administrator update the time zones.
     private var timeZoneGrants: [String] {
         MariaTimeZones.tables.map { "GRANT INSERT, DELETE ON mysql.\($0) TO '\(administrator)'@'%';" }

@@ -76,7 +76,8 @@ package struct MariaEngine: EngineAdapter {
         try copySourceAuthority()
         if let replication = settings.replication, !isMySQL {
             let statements = MariaReplication(settings: replication, needsTLS: settings.machines != nil).statements
-            try writeOwn(statements, to: initFile)
+            let accounts = MariaAccounts(administrator: settings.superuser, password: settings.password)
+            try writeOwn(statements + (replication.isReplica ? "" : accounts.restoration), to: initFile)
         }
         try write(configuration, to: optionFile)
     }
@@ -301,10 +302,10 @@ package struct MariaEngine: EngineAdapter {
     }
 
     package func weakness(timeoutMilliseconds: Int) throws -> String? {
-        // A reader acknowledges nothing.
-        guard !isReader else { return nil }
         let session = try ownSession(timeoutMilliseconds: timeoutMilliseconds)
         defer { session.leave() }
+        // A reader acknowledges nothing, but needs the account to follow a new writer.
+        guard !isReader else { return nil }
         let names = MariaConfiguration.durabilityVariables
         let question = "SELECT " + names.map { "@@GLOBAL.\($0) AS \($0)" }.joined(separator: ", ")
         guard let row = try session.run(question).first else { return nil }

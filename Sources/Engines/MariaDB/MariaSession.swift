@@ -125,8 +125,10 @@ package final class MariaSession {
 
     private func refusal(_ packet: ByteBuffer, of what: String) -> EngineError {
         guard let error = try? MySQLServerError(reading: packet) else { return malformed }
-        let cause: EngineError.Cause? = MySQLServerError.refusedLoginCodes.contains(error.code) ? .loginRefused : nil
+        // An account that has lost its global privileges (1227) is of no more use than one that is locked.
+        let isRefused = MySQLServerError.refusedLoginCodes.contains(error.code) || error.code == 1227
         return EngineError(
-            "\(title) refused \(what): \(error.message) [\(error.code)]", remedy: "see its log", cause: cause)
+            "\(title) refused \(what): \(error.message) [\(error.code)]", remedy: "see its log",
+            cause: isRefused ? .loginRefused : nil)
     }
 }

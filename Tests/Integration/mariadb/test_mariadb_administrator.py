@@ -132,6 +132,44 @@ def test_the_instance_s_account_is_restored(make_maria, change):
 
 
 @pytest.mark.long
+def test_accounts_that_have_lost_their_privileges_get_them_back(make_maria):
+    """As after loading a dump of the accounts, which replaces them and then cannot grant anything."""
+    region = make_maria(arguments=["--no-api"])
+    region.up("--readers", 2)
+    wait_all(region, 3)
+    with region.connect() as connection:
+        before = connection.execute("SHOW GRANTS")
+        connection.execute("REVOKE ALL PRIVILEGES, GRANT OPTION FROM borealis_link@localhost, admin@'%'")
+
+    def answer(url, statement):
+        with contextlib.suppress(OSError, Lost, ServerError), Connection(url) as connection:
+            return connection.execute(statement)
+
+    until("the writer has restored them", lambda: sorted(answer(region.url, "SHOW GRANTS") or []) == sorted(before))
+    until("the cluster fails over", lambda: region.command("failover", "demo", check=False).returncode == 0)
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE later")
+    for found in wait_all(region, 3)["readers"]:
+        until("the reader follows", lambda: answer(found["url"], "SHOW DATABASES LIKE 'later'"), 30)
+        assert sorted(answer(found["url"], "SHOW GRANTS")) == sorted(before)
+
+
+@pytest.mark.long
+def test_a_renamed_administrator_is_not_created_again(make_maria):
+    """It would have no password. An unprivileged account whose name differs only in case must not pass for it."""
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE USER Admin@'%' IDENTIFIED BY 'other'")
+        connection.execute("RENAME USER admin@'%' TO boss@'%'")
+    region.down()
+    region.up()
+    with Connection(region.url.replace("//admin:", "//boss:")) as connection:
+        assert connection.execute("SELECT 1 FROM mysql.global_priv WHERE User = 'admin'") == []
+    region.down()
+
+
+@pytest.mark.long
 def test_a_reader_in_a_long_transaction_is_remounted_after_a_failover(make_maria):
     region = make_maria(arguments=["--no-api"])
     region.up("--readers", 2)
