@@ -6,6 +6,11 @@ extension LogFile {
     /// The last informative line of a log, for an error message.
     package static func lastLine(of path: String) -> String { tellingLine(of: path) ?? "no log" }
 
+    /// Where the next lines will begin; 0 if there is no log.
+    package static func size(of path: String) -> UInt64 {
+        (try? EngineFile.handle(forReadingAtPath: path)?.seekToEnd()) ?? 0
+    }
+
     /// Like `lastLine`, but nil if there is none yet.
     ///
     /// - Parameter start: the offset before which the log is ignored
@@ -21,6 +26,7 @@ extension LogFile {
         // statement.
         let signs = [
             "FATAL", "PANIC", "error:", "[ERROR]", "ERROR: 1", "configuration parameter", "value for parameter",
+            "curl: (",
         ]
         // These only summarize the preceding lines.
         let summaries = ["contains errors", "Aborting"]

@@ -448,6 +448,7 @@ package final class InstanceRunner: Sendable {
         // A failed creation is retried for as long as the cluster is wanted.
         let log = role.origin == nil ? engine.creationLogFile : restoreLogFile
         if role.origin == nil { LogFile.rotate(log) } else { unlink(log) }
+        let logBytes = LogFile.size(of: log)
         try engine.prepare()
         let mount = mount(attachment)
         let launch = try role.origin.map { try restoration($0, mount) } ?? engine.creation(mount)
@@ -459,7 +460,8 @@ package final class InstanceRunner: Sendable {
         try? FileManager.default.removeItem(atPath: restoreStaging)
         guard exit == .code(0) else {
             let what = isSecondary ? "copying the primary cluster ended" : ExitReason.filling
-            throw RegionError("\(what) with \(exit): \(LogFile.lastLine(of: log))", remedy: "read \(log)")
+            let said = LogFile.tellingLine(of: log, from: logBytes) ?? "no log"
+            throw RegionError("\(what) with \(exit): \(said)", remedy: "read \(log)")
         }
         if role.origin != nil {
             // The previous ring belonged to our account, not the engine's.
@@ -500,10 +502,10 @@ package final class InstanceRunner: Sendable {
         LogFile.rotate(engine.logFile)
         try engine.prepare()
         try engine.writeGuestList()
-        let logBytes = try? EngineFile.handle(forReadingAtPath: engine.logFile)?.seekToEnd()
+        let logBytes = LogFile.size(of: engine.logFile)
         state.withLock { state in
             state.tending.overrides = engine.settings.overrides
-            state.tending.logBytes = logBytes ?? 0
+            state.tending.logBytes = logBytes
         }
         if isSecondary { try engine.prepareSecondary(root: attachment.root) }
         let collector = collector(for: engine)
