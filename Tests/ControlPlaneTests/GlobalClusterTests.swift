@@ -330,6 +330,30 @@ import Testing
         #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.here)
     }
 
+    @Test func `a reseed prevents a failover at once`() async throws {
+        let plane = ScriptedPlane()
+        let fixture = try await ServiceFixture(plane: plane)
+        var global = try await global(Self.there)
+        global.takeOver(in: Self.there)
+        global.transition = nil
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.reconcile(plane) {
+            $0.instances["i"]?.status == .available && $0.clusters["c"]?.isUnfilled == nil
+        }
+        try await fixture.keeper.update { [global] state in
+            state.learn([global])
+            state.clusters["c"]?.globalCluster = global.id
+        }
+        await plane.beginExchange(of: "c")
+        let failover: AWSValue = [
+            "GlobalClusterIdentifier": "world", "TargetDbClusterIdentifier": "c", "AllowDataLoss": true,
+        ]
+        await #expect { try await fixture.perform("FailoverGlobalCluster", failover) } throws: {
+            ($0 as? AWSError)?.message.contains("no complete copy") == true
+        }
+    }
+
     @Test func `a detached cluster does not take over although a record lists it again`() async throws {
         let fixture = try await ServiceFixture()
         var global = try await global(Self.there)

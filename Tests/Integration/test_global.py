@@ -144,6 +144,7 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
     regions.by_name[AWAY].up()
     until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_same()
+    assert any("has discarded its data" in event["Message"] for event in regions.rds[AWAY].describe_events()["Events"])
     with regions.connect(HOME) as connection:
         connection.execute("ALTER SYSTEM RESET wal_keep_size")
         connection.execute("SELECT pg_reload_conf()")
@@ -198,6 +199,8 @@ def test_a_secondary_restarts_with_its_readers_while_the_primary_is_down(regions
         away.up()
         # The role is reported once the control plane has asked the other regions, which is before it takes this call.
         until("the API answers", lambda: regions.describe(AWAY), 30)
+        until("the secondary admits that it is cut off", lambda: "pending-resync" in {
+            member["SynchronizationStatus"] for member in regions.describe(AWAY)["GlobalClusterMembers"]}, 60)
         [reader] = regions.status(AWAY)["readers"]
         rds = regions.rds[AWAY]
         rds.reboot_db_instance(DBInstanceIdentifier=reader["id"])

@@ -82,6 +82,7 @@ package actor GlobalReconciler {
                 let reached = try await step(cluster, observed.first { $0.id == cluster.planeID })
                 // A removed member must not erase the progress of its replacement.
                 if let reached, let global = cluster.globalCluster { progress[global] = reached }
+                try await note(cluster, isReplicating: reached?.lagMilliseconds != nil)
                 troubles[cluster.id] = nil
             } catch {
                 guard troubles.updateValue("\(error)", forKey: cluster.id) != "\(error)" else { continue }
@@ -91,6 +92,11 @@ package actor GlobalReconciler {
             }
         }
         return progress
+    }
+
+    private func note(_ cluster: ClusterRecord, isReplicating: Bool) async throws {
+        let isCutOff = !isReplicating && keeper.state.isSecondary(cluster, in: account.region) ? true : nil
+        if cluster.isCutOff != isCutOff { try await keeper.update { $0.clusters[cluster.id]?.isCutOff = isCutOff } }
     }
 
     private func step(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws -> RegionMessage.Progress? {

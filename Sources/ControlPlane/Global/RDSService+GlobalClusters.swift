@@ -135,10 +135,12 @@ extension RDSService {
             "GlobalClusterMembers": .list(
                 global.members.map { member in
                     let isWriter = member.region == global.primary
+                    let isCutOff = member.region == account.region && state.clusters[member.cluster]?.isCutOff == true
                     return [
                         "DBClusterArn": .string(arn(member)), "IsWriter": .boolean(isWriter),
                         "Readers": isWriter ? AWSValue(readers) : [], "GlobalWriteForwardingStatus": "disabled",
-                        "SynchronizationStatus": isWriter || member.isConnected ? "connected" : "pending-resync",
+                        "SynchronizationStatus": isWriter || member.isConnected && !isCutOff
+                            ? "connected" : "pending-resync",
                     ]
                 }),
         ]
@@ -258,7 +260,10 @@ extension RDSService {
                 "A failover that may lose data must be requested in the target's own region, \(target.region).")
         }
         // It could not start, and the old primary would discard its volume all the same.
-        try await checkKey(of: cluster(target.cluster, in: state))
+        let successor = try cluster(target.cluster, in: state)
+        try await checkKey(of: successor)
+        // A reseed may have begun since the reconciler last looked.
+        let isFilled = try await plane.observe().first { $0.id == successor.planeID }?.isFilled != false
         return try await update { state in
             guard var current = state.globalClusters[global.id], current.primary != account.region else {
                 throw fault(
@@ -278,7 +283,7 @@ extension RDSService {
             else {
                 throw invalidCluster("DB cluster \(target.cluster) has no available instance.")
             }
-            guard state.clusters[target.cluster]?.isUnfilled != true else {
+            guard isFilled, state.clusters[target.cluster]?.isUnfilled != true else {
                 throw invalidCluster("DB cluster \(target.cluster) has no complete copy of the primary cluster.")
             }
             current.takeOver(in: account.region)

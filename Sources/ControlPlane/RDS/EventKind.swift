@@ -116,6 +116,12 @@ struct EventKind: Sendable {
         "The master password cannot be changed until the master user can log in. In SQL, unlock the account and set "
             + "its password to the old or the new value.")
 
+    /// AWS has no dedicated event for this.
+    static let reseeding = EventKind(
+        "0180", "notification",
+        "The secondary DB cluster has discarded its data and is copying the primary cluster again. It is unavailable "
+            + "until the copy is complete.")
+
     static func restoreFailed(_ reason: String) -> EventKind {
         EventKind("0354", "failure", "The DB cluster cannot be created; the restore will be retried: \(reason)")
     }

@@ -73,6 +73,9 @@ package struct ClusterRecord: StateRecord {
     package var isUnfilled: Bool?
     /// As in `ObservedCluster`; nil means false.
     package var hasFormerData: Bool?
+    /// Whether it is a secondary that does not replicate; nil means false. The global cluster's record says so too, but
+    /// only while the primary's region can update it.
+    package var isCutOff: Bool?
     package var databaseName: String?
     /// Whether the database that was asked for exists.
     package var isDatabaseMade: Bool

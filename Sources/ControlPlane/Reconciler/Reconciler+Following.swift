@@ -9,7 +9,11 @@ extension Reconciler {
         let offer = offers.offer(found.engine, found.majorVersion)
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id] else { return }
+            let wasFilled = record.isUnfilled != true
             record.follow(found)
+            if wasFilled, record.isUnfilled == true, state.isSecondary(record, in: account.region) {
+                state.note(.reseeding, cluster: record, account: account)
+            }
             if let offer { state.followVersion(of: &record, found, offer) }
             state.clusters[cluster.id] = record
             for endpoint in state.endpoints.values where endpoint.cluster == record.id && endpoint.host != nil {
@@ -41,7 +45,8 @@ extension ClusterRecord {
         isUnfilled = isFilled ? nil : true
         hasFormerData = found.hasFormerData ? true : nil
         if isFilled { origin = nil }
-        let isBackedUp = restorable?.volume == found.volume
+        // A backtrack cannot finish without an instance, so the former volume's backups go on.
+        let isBackedUp = restorable?.volume == found.volume || found.hasFormerData && found.instanceIDs.isEmpty
         restorable?.isSuperseded = isBackedUp ? nil : true
         masterKey = found.masterKey ?? masterKey
         isLocked = found.isLocked ? true : nil
