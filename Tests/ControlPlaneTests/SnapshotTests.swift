@@ -83,6 +83,21 @@ import Testing
         #expect(state.snapshots["s"]?.status == .available)
     }
 
+    @Test func `a cluster whose backtrack cannot finish is deleted with a final snapshot`() async throws {
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
+        try await fixture.reconcile(plane) { $0.instances.isEmpty }
+        try await fixture.keeper.update {
+            $0.clusters["c"]?.restorable = RestoreWindow(volume: "vol-c", earliest: .now, latest: .now)
+        }
+        await plane.beginExchange(of: "c")
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.hasFormerData == true }
+        #expect(state.clusters["c"]?.restorable?.isSuperseded == nil)
+        _ = try await fixture.perform(
+            "DeleteDBCluster", ["DBClusterIdentifier": "c", "FinalDBSnapshotIdentifier": "s"])
+        try await fixture.reconcile(plane) { $0.clusters.isEmpty }
+        #expect(state.snapshots["s"]?.status == .available)
+    }
+
     @Test func `snapshots created or deleted outside the API are noticed`() async throws {
         try await plane.ensureSnapshot("other", of: "c")
         try await fixture.reconcile(plane) { $0.snapshots["other"] != nil }

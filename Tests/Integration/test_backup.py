@@ -389,6 +389,7 @@ def test_a_snapshot_of_a_cluster_that_lost_its_instance_during_a_backtrack(make_
     until(
         "the instance is gone",
         lambda: region.perform("removeInstance", instance="demo-1") and not region.cluster()["instances"])
+    assert query(restore(region, "named", "--cluster", "demo"), "SELECT n FROM kept") == (1,)
     region.command("backup", "create", "final")
     remove(region, "demo")
     assert query(restore(region, "back", "--snapshot", "final"), "SELECT n FROM kept") == (1,)

@@ -29,8 +29,11 @@ extension RDSService {
                 throw invalidCluster("Cluster cannot be deleted, it still contains DB instances in non-deleting state.")
             }
             if let snapshot {
-                // An unfilled cluster with no origin or backups has no data to lose.
-                if record.origin != nil || record.restorable != nil { try checkFilled(record) }
+                // An unfilled cluster with no origin or backups has no data to lose. One whose backtrack is unfinished
+                // has the data from before that.
+                if record.origin != nil || record.restorable != nil, record.hasFormerData != true {
+                    try checkFilled(record)
+                }
                 try makeSnapshot(snapshot, of: record, tags: [], in: &state)
             }
             // Delete the auto-scaled instances, which the cluster's creator does not know about.

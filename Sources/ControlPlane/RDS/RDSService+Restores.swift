@@ -154,7 +154,10 @@ extension RDSService {
 
     private func source(_ input: Input, in state: DesiredState) throws -> Source {
         let found = try sourceOfAnyStatus(input, in: state)
-        guard found.isRetained || found.cluster.isUnfilled != true && found.cluster.status != .deleting else {
+        let hasData =
+            found.cluster.isUnfilled != true
+            || found.cluster.hasFormerData == true && state.members(of: found.cluster.id).isEmpty
+        guard found.isRetained || hasData && found.cluster.status != .deleting else {
             throw invalidCluster(
                 "The DB cluster \(found.cluster.id) is being deleted, or has no data until a DB instance starts.")
         }

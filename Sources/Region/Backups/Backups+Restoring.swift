@@ -36,6 +36,7 @@ extension Backups {
     private func origin(inBackupsOf request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
         let source = request.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
+            .map(setup.metadata.onLastWrittenVolume)
         // A live cluster that still has this name is the one that is meant.
         if request.isTyped == true, live == nil || live?.apiName != nil { try checkIsNoAPIName(source) }
         let time = try request.time.map(Self.pastMoment)
