@@ -74,6 +74,20 @@ def name(api, watch):
 
 
 @pytest.mark.long
+def test_an_abandoned_slot_shows_in_the_metrics(api, watch, postgres):
+    with contextlib.closing(connect(api, postgres)) as connection, connection.cursor() as cursor:
+        cursor.execute("SELECT pg_create_physical_replication_slot('abandoned', true)")
+        try:
+            cursor.execute("SELECT pg_logical_emit_message(true, 'ballast', repeat('x', 3000000))")
+            until("the slot's lag is sampled", lambda: any(
+                point["Maximum"] >= 3_000_000 and point["Unit"] == "Bytes"
+                for point in datapoints(watch, "OldestReplicationSlotLag", of(f"{postgres}-1"), "Maximum")), SAMPLED)
+        finally:
+            cursor.execute("SELECT pg_drop_replication_slot('abandoned')")
+    assert datapoints(watch, "MaximumUsedTransactionIDs", of(f"{postgres}-1"))[-1]["Average"] > 0
+
+
+@pytest.mark.long
 def test_metrics_of_an_engine(api, watch, postgres):
     writer = f"{postgres}-1"
     with contextlib.ExitStack() as clients:

@@ -61,21 +61,21 @@ actor MetricWatch {
 
     private func sample(at minute: Int64) async throws {
         let observed = try await plane.observe()
-        let connections = await connectionReadings(observed)
+        let engines = await engineReadings(observed)
         let capacities = keeper.state.capacities(of: observed)
         let readings = try await plane.measure() + load.takeReadings()
         let now = ContinuousClock.now
         let seconds = measured.map { $0.duration(to: now) / .seconds(1) } ?? 0
         measured = now
         let state = keeper.state
-        let samples = meter.samples(of: readings + connections + capacities, after: seconds).compactMap(state.sample)
+        let samples = meter.samples(of: readings + engines + capacities, after: seconds).compactMap(state.sample)
         try await store.add(samples, at: minute)
         try await store.book(state.usage(samples, over: seconds, of: observed), at: minute)
         trouble = nil
     }
 
-    /// The number of client connections of each available engine.
-    private func connectionReadings(_ observed: [ObservedCluster]) async -> [MetricReading] {
+    /// What each available engine reports in SQL.
+    private func engineReadings(_ observed: [ObservedCluster]) async -> [MetricReading] {
         var sessions: [(id: String, session: EngineSession)] = []
         for cluster in observed {
             guard let offer = offers.offer(cluster.engine, cluster.majorVersion) else { continue }
@@ -83,19 +83,16 @@ actor MetricWatch {
                 sessions.append((instance.id, EngineSession(instance, offer: offer)))
             }
         }
-        return await withTaskGroup(of: MetricReading?.self) { group in
+        return await withTaskGroup(of: [MetricReading].self) { group in
             var found: [MetricReading] = []
             for (index, entry) in sessions.enumerated() {
-                if index >= Self.questionsMax, let reading = await group.next() ?? nil { found.append(reading) }
+                if index >= Self.questionsMax, let readings = await group.next() { found += readings }
                 group.addTask {
                     // An engine that does not respond yields no sample.
-                    let count = try? await Blocking.run { try entry.session.clientConnections() }
-                    return count.map { MetricReading(.instance(entry.id), "DatabaseConnections", "Count", Double($0)) }
+                    (try? await Blocking.run { try entry.session.readings(of: entry.id) }) ?? []
                 }
             }
-            for await reading in group {
-                if let reading { found.append(reading) }
-            }
+            for await readings in group { found += readings }
             return found
         }
     }
@@ -136,31 +133,6 @@ actor MetricWatch {
                 start: Timestamp(seconds: point.minute * 60), value: value)
         }
         return found
-    }
-}
-
-extension EngineSession {
-    /// The number of client connections, excluding the region's own.
-    func clientConnections() throws -> Int {
-        let sql =
-            switch kind {
-            case .postgres:
-                """
-                SELECT count(*) FROM pg_stat_activity
-                WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()
-                    AND \(PostgresLink.isForeignSession);
-                """
-            case .mariadb:
-                """
-                SELECT count(*) FROM information_schema.processlist
-                WHERE user NOT IN ('system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%'
-                    AND NOT (user LIKE 'borealis%' AND host = 'localhost') AND id <> connection_id();
-                """
-            }
-        guard let count = try run(sql).first?.first.flatMap({ Int($0) }) else {
-            throw ControlError("the engine did not report its connection count", remedy: "see its log")
-        }
-        return count
     }
 }
 
