@@ -275,6 +275,24 @@ def test_the_writer_of_a_paused_cluster_can_be_removed(make_region):
 
 
 @pytest.mark.long
+def test_a_subscriber_whose_publisher_is_down_does_not_pause(make_region):
+    """Nothing would resume it. Its clone, whose subscription is disabled, shows how long to wait."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 port=1' PUBLICATION p WITH (connect = false)")
+        connection.execute("ALTER SUBSCRIPTION s ENABLE")
+    region.command("clone", "idle", "--cluster", "demo")
+    for name, seconds in [("demo", 1), ("idle", 5)]:
+        assert region.perform("setPause", cluster=name, pauseSeconds=seconds)
+
+    def statuses():
+        return {cluster["id"]: cluster["status"] for cluster in region.status()["clusters"]}
+    until("the clone is paused", lambda: statuses()["idle"] == "paused")
+    assert statuses()["demo"] == "available"
+
+
+@pytest.mark.long
 def test_a_command_waits_for_a_resume_that_is_under_way(make_region):
     region = make_region(arguments=["--no-api"])
     region.up("--readers", 1)

@@ -155,9 +155,10 @@ package final class PostgresLink: EngineLink {
     package static let isForeignSession = "(application_name, usename) IS DISTINCT FROM ('borealis', current_user)"
 
     package func users(besides readers: ReplicationAccount) throws -> Int {
+        // A subscription has no worker while its publisher is down, and nothing would resume the cluster for it.
         let row = try query(
             """
-            SELECT count(*) FROM pg_stat_activity
+            SELECT count(*) + (SELECT count(*) FROM pg_subscription WHERE subenabled) FROM pg_stat_activity
             WHERE backend_type SIMILAR TO 'client backend|walsender|logical replication %worker|autovacuum worker'
                 AND pid <> pg_backend_pid() AND \(Self.isForeignSession)
                 AND usename IS DISTINCT FROM \(Self.literal(readers.user))
