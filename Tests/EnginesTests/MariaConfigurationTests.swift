@@ -17,6 +17,7 @@ import Testing
         "tx_read_only=1", "transaction-read-only=ON", "loose_loose_innodb_force_recovery=6",
         "skip_rpl_semi_sync_slave_enabled=0", "skip_grant=1", "plugin_innodb_force_recovery=6",
         "innodb_buffer_pool_filename=ibdata1", "aria_group_commit=soft", "basedir=/tmp",
+        "rocksdb_flush_log_at_trx_commit=0", "loose_rocksdb_wal_dir=/tmp", "secure_timestamp=YES", "server_id=1000002",
     ])
     func `settings that durability or the instance depends on cannot be overridden`(text: String) {
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }
@@ -36,6 +37,11 @@ import Testing
     func `other settings are accepted, with normalized names`(text: String, name: String, value: String) throws {
         let found = try MariaConfiguration.parse(text)
         #expect(found.name == name && found.value == value)
+    }
+
+    @Test func `with RocksDB the binlog is always on`() {
+        let overrides = ["plugin_load_add": "ha_archive;ha_rocksdb.so", "log_bin": "off"]
+        #expect(MariaConfiguration(overrides: overrides).pinnedArguments.contains("--log-bin=binlog"))
     }
 
     @Test func `O_DIRECT is accepted and ignored`() {

@@ -23,8 +23,8 @@ package struct MariaConfiguration: Sendable {
 
     private typealias Setting = ReasonedSetting
 
-    /// Whether the cluster writes a binary log: for its readers, or on request.
-    package var hasBinlog: Bool { wantsBinlog || isReplicated }
+    /// Whether the cluster writes a binary log: for its readers, for RocksDB, or on request.
+    package var hasBinlog: Bool { wantsBinlog || isReplicated || hasRocksDB }
     /// Whether that log can feed readers.
     var logsRows: Bool {
         isReplicated || wantsBinlog && overrides["binlog_format", default: "ROW"].uppercased() == "ROW"
@@ -32,6 +32,11 @@ package struct MariaConfiguration: Sendable {
     private var isReplicated: Bool { replication?.settings.hasReaders == true || isReplica }
     /// As in Aurora, choosing a `binlog_format` turns the binlog on.
     private var wantsBinlog: Bool { overrides["log_bin"].map { $0 == "on" } ?? (overrides["binlog_format"] != nil) }
+    /// Without a binlog, a transaction in both engines is decided by `tc.log`, which cannot be in the volume. The
+    /// server would not start after a crash.
+    private var hasRocksDB: Bool {
+        overrides.contains { $0.key.contains("plugin_load") && $0.value.lowercased().contains("rocksdb") }
+    }
     private var isReader: Bool { replication?.settings.isReader ?? false }
     private var isReplica: Bool { replication?.settings.isReplica ?? false }
 
@@ -273,6 +278,7 @@ package struct MariaConfiguration: Sendable {
         "partial_revokes": ["1", "on"], "aria_group_commit": ["none"],
         "innodb_dedicated_server": ["0", "off"], "myisam_use_mmap": ["0", "off"], "bind_address": ["127.0.0.1"],
         "innodb_flush_log_at_trx_commit": ["1", "3"], "sync_binlog": ["1"],
+        "rocksdb_flush_log_at_trx_commit": ["1"], "rocksdb_write_disable_wal": ["0", "off"],
     ]
 
     /// Why a pinned setting may have no other value, where the reasons above do not say it.
@@ -318,7 +324,8 @@ package struct MariaConfiguration: Sendable {
         "master_info_file": "a reader keeps it local",
         "innodb_force_recovery": "it can discard committed changes at startup",
         "aria_force_start_after_recovery_failures": "it can discard committed changes at startup",
-        "log_ddl_recovery": "it must be in the volume",
+        "log_ddl_recovery": "it must be in the volume", "rocksdb_datadir": "it must be in the volume",
+        "rocksdb_wal_dir": "it must be in the volume",
         "tc_heuristic_recover": "it resolves prepared transactions without knowing their outcome",
         "init_rpl_role": "a replica's recovery discards commits that are only in the binlog",
         "rpl_semi_sync_slave_enabled": "a replica's recovery discards commits that are only in the binlog",
@@ -367,10 +374,7 @@ package struct MariaConfiguration: Sendable {
             }
             return (name, value.lowercased())
         }
-        if name == "gtid_domain_id", UInt64(value) ?? .max >= GTIDPosition.firstIdleDomain {
-            throw EngineError(
-                "\(name) cannot be \(value)", remedy: "choose a number below \(GTIDPosition.firstIdleDomain)")
-        }
+        if let remedy = remedy(for: value, of: name) { throw EngineError("\(name) cannot be \(value)", remedy: remedy) }
         if let allowed = harmless[name] {
             if written == name, allowed.contains(value.lowercased()) { return (name, value) }
             let reason = (sharedPinned + mariaPinned + mysqlPinned)
@@ -389,6 +393,20 @@ package struct MariaConfiguration: Sendable {
             throw EngineError("\(name) is short for \(whole)", remedy: "use the setting's full name")
         }
         return (written, value)
+    }
+
+    /// What to do about a value that would break replication; nil for any other.
+    private static func remedy(for value: String, of name: String) -> String? {
+        let reservedIDs = MariaReplication.historyServerID..<2 * MariaReplication.replicaServerIDs
+        return switch name {
+        case "gtid_domain_id" where UInt64(value) ?? .max >= GTIDPosition.firstIdleDomain:
+            "choose a number below \(GTIDPosition.firstIdleDomain)"
+        case "server_id" where reservedIDs.contains(Int(value) ?? 0):
+            "readers have the ids from \(reservedIDs.lowerBound) to \(reservedIDs.upperBound - 1): choose another"
+        case "secure_timestamp" where !["no", "super", "replication"].contains(value.lowercased()):
+            "choose NO, SUPER or REPLICATION: with YES, readers would store other times than the writer"
+        default: nil
+        }
     }
 
     /// Options for the command line.

@@ -133,6 +133,10 @@ package struct MariaEngine: EngineAdapter {
             "--skip-test-db", "--auth-root-authentication-method=socket", "--sql-safe-updates=0", "--autocommit=1",
         ]
         if let base = baseDirectory { arguments.append("--basedir=\(base)") }
+        // The program names the package's directory on the server's command line, which overrides the file.
+        if let plugins = configuration.forInstaller.overrides["plugin_dir"] {
+            arguments.append("--plugin-dir=\(plugins)")
+        }
         arguments += configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") } + ["--skip-log-bin"]
         // A named zone is unknown until the tables are filled.
         arguments.append("--default-time-zone=SYSTEM")

@@ -57,7 +57,7 @@ package final class MariaSession {
             guard connection.startTLS(host: host, authority: authority) else {
                 throw EngineError(
                     "\(title) did not present a certificate from the region's CA for its address",
-                    remedy: "check what is listening at that address")
+                    remedy: "check what is listening at that address, and that its ssl_cipher allows ECDSA")
             }
         }
         let isLocal = if case .local = address { true } else { false }
