@@ -130,3 +130,24 @@ def test_an_engine_that_cannot_restart_after_a_crash_has_incompatible_parameters
         modify(api, name, {"timezone": "UTC"}, "immediate")
         api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+
+
+def test_instances_that_never_become_available_are_repaired_by_a_reboot(api):
+    """Their engines run, but refuse every session."""
+    name = api.name()
+    api.rds.create_db_cluster_parameter_group(
+        DBClusterParameterGroupName=name, DBParameterGroupFamily="aurora-postgresql15", Description="test")
+    modify(api, name, {"session_preload_libraries": "absent"}, "pending-reboot")
+    api.create(cluster=name, wait=False, DatabaseName="shop", DBClusterParameterGroupName=name)
+    api.rds.create_db_instance(
+        DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")
+    api.region.wait("the writer's engine runs", lambda status: any(
+        cluster["id"] == name and cluster["status"] == "available" and cluster["readers"] for cluster in status["clusters"]), 60)
+    with pytest.raises(api.rds.exceptions.InvalidDBInstanceStateFault):
+        api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
+    api.rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=name, ResetAllParameters=True)
+    for instance in [f"{name}-1", f"{name}-2"]:
+        api.rds.reboot_db_instance(DBInstanceIdentifier=instance)
+        api.wait("db_instance_available", DBInstanceIdentifier=instance)
+    assert ask(api, name, "SELECT current_database()") == "shop"
+    api.delete(name)

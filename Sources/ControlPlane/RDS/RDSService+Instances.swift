@@ -329,7 +329,11 @@ extension RDSService {
         return try await update { state in
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
-            guard [.available, .incompatibleParameters].contains(record.status) else {
+            // Parameters may keep an engine that runs from ever becoming available. This is the only way to replace them.
+            let isRepair =
+                record.status.isComingUp
+                && record.given.map { $0.settings != InstanceSettings(record, cluster, state).wanted } == true
+            guard isRepair || [.available, .incompatibleParameters].contains(record.status) else {
                 throw invalidInstance("Instance \(record.id) cannot be rebooted while it is \(record.status.rawValue).")
             }
             if input.boolean("ForceFailover") == true {
@@ -339,7 +343,7 @@ extension RDSService {
             if let next = record.pendingClass { record.instanceClass = next }
             record.pendingClass = nil
             record.generation += 1
-            record.status = .rebooting
+            if ![.creating, .starting].contains(record.status) { record.status = .rebooting }
             state.note(.instanceShutDown, instance: record, account: account)
             state.instances[record.id] = record
             return ["DBInstance": describe(record, cluster, state)]
