@@ -196,7 +196,8 @@ extension RDSService {
 
     private func modifyGlobalCluster(_ input: Input) async throws -> AWSValue {
         let global = try named(input)
-        let engine = try offer(global.engine, version: nil).kind
+        // The engine need not be installed in this region.
+        let engine: EngineKind = global.engine == EngineKind.postgres.awsName ? .postgres : .mariadb
         let major = engine.major(of: global.engineVersion)
         if let version = input.string("EngineVersion"), version != global.engineVersion, version != major {
             // Terraform retries for an hour and a half unless it finds these words.
