@@ -88,6 +88,13 @@ def test_an_abandoned_slot_shows_in_the_metrics(api, watch, postgres):
 
 
 @pytest.mark.long
+def test_connections_to_mariadb_are_counted(api, watch, maria):
+    with contextlib.closing(connect(api, maria)):
+        until("the client is counted", lambda: any(
+            point["Maximum"] >= 1 for point in datapoints(watch, "DatabaseConnections", of(f"{maria}-1"), "Maximum")), SAMPLED)
+
+
+@pytest.mark.long
 def test_metrics_of_an_engine(api, watch, postgres):
     writer = f"{postgres}-1"
     with contextlib.ExitStack() as clients:

@@ -140,9 +140,11 @@ def test_instances_that_never_become_available_are_repaired_by_a_reboot(api):
     modify(api, name, {"session_preload_libraries": "absent"}, "pending-reboot")
     api.create(cluster=name, wait=False, DatabaseName="shop", DBClusterParameterGroupName=name)
     api.rds.create_db_instance(
-        DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")
+        DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-postgresql",
+        DBInstanceClass="db.r6g.large")
     api.region.wait("the writer's engine runs", lambda status: any(
-        cluster["id"] == name and cluster["status"] == "available" and cluster["readers"] for cluster in status["clusters"]), 60)
+        cluster["id"] == name and cluster["status"] == "available" and cluster["readers"]
+        for cluster in status["clusters"]), 60)
     with pytest.raises(api.rds.exceptions.InvalidDBInstanceStateFault):
         api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
     api.rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=name, ResetAllParameters=True)

@@ -280,7 +280,8 @@ def test_a_subscriber_whose_publisher_is_down_does_not_pause(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
     with region.connect() as connection:
-        connection.execute("CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 port=1' PUBLICATION p WITH (connect = false)")
+        connection.execute(
+            "CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 port=1' PUBLICATION p WITH (connect = false)")
         connection.execute("ALTER SUBSCRIPTION s ENABLE")
     region.command("clone", "idle", "--cluster", "demo")
     for name, seconds in [("demo", 1), ("idle", 5)]:

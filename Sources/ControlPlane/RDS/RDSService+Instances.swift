@@ -329,7 +329,7 @@ extension RDSService {
         return try await update { state in
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
-            // Parameters may keep an engine that runs from ever becoming available. This is the only way to replace them.
+            // Parameters may keep a running engine from ever becoming available, and only a reboot replaces them.
             let isRepair =
                 record.status.isComingUp
                 && record.given.map { $0.settings != InstanceSettings(record, cluster, state).wanted } == true

@@ -33,8 +33,8 @@ extension RDSService {
     func checkFilled(_ cluster: ClusterRecord) throws(AWSError) {
         guard cluster.isUnfilled != true else {
             throw invalidCluster(
-                "The DB cluster \(cluster.id) has no data until its first DB instance starts: create one, or do without "
-                    + "the snapshot.")
+                "The DB cluster \(cluster.id) has no data until its first DB instance starts: "
+                    + "create one, or do without the snapshot.")
         }
     }
 

@@ -58,8 +58,8 @@ struct MariaAccounts {
     /// For a writer's `init_file`. An administrator without any global privilege gets all of its own back, since no
     /// other account may be able to grant them. Readers get them through the binlog.
     ///
-    /// If it was renamed or dropped, no account may be created in its place: that one would have no password. User names
-    /// are case-sensitive, but the column is not.
+    /// If it was renamed or dropped, no account may be created in its place: that one would have no password. User
+    /// names are case-sensitive, but the column is not.
     var restoration: String {
         """
         SET SESSION sql_log_bin = 1, sql_mode = 'NO_AUTO_CREATE_USER';
