@@ -166,8 +166,8 @@ let package = Package(
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "MySQLWire", "PostgresWire", "ProxyCore",
                 "SQLClient", "Files", "Threads", "ClientText", "Accepting", hummingbird, hummingbirdCore,
-                hummingbirdTLS,
-                serviceLifecycle, httpTypes, httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
+                hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1,
+                nioSSL, logging,
             ], swiftSettings: management),
         // Programs.
         .executableTarget(

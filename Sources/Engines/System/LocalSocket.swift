@@ -35,13 +35,13 @@ package enum LocalSocket {
         }
     }
 
-    /// The address from which Linux would connect to a host. Sends nothing.
-    package static func source(towards host: String) -> String? {
+    /// The address from which Linux would connect to a host, in network byte order. Sends nothing.
+    package static func source(towards host: String) -> UInt32? {
         let discardPort = 9
         guard let fd = open(AF_INET, SOCK_DGRAM, { fd in withAddress(host, discardPort) { Glibc.connect(fd, $0, $1) } })
         else { return nil }
         defer { close(fd) }
-        return withUnsafeBytes(of: address(of: fd).sin_addr) { $0.map { "\($0)" }.joined(separator: ".") }
+        return address(of: fd).sin_addr.s_addr
     }
 
     /// The local address of a bound IPv4 socket.

@@ -474,8 +474,8 @@ package final class HostAgent: Sendable {
         (report.supervisor, report.host) = standing.withLock {
             ($0.succession.term?.address, $0.report(invitation.zone))
         }
-        if let supervisor = report.supervisor?.prefix(while: { $0 != ":" }) {
-            report.misrouting = MachineNetwork.misrouting(from: invitation.address.host, to: [String(supervisor)])
+        if let supervisor = report.supervisor.flatMap(MachineAddress.init(argument:)) {
+            report.misrouting = MachineNetwork.misrouting(from: invitation.address.host, to: [supervisor.host])
         }
         return report
     }

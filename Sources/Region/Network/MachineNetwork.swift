@@ -52,7 +52,9 @@ package struct MachineNetwork: Sendable {
     /// their addresses.
     static func misrouting(from own: String, to peers: [String]) -> String? {
         for peer in peers where !AddressRange.loopback.contains(peer) {
-            guard let source = LocalSocket.source(towards: peer), source != own, source != peer else { continue }
+            guard let source = LocalSocket.source(towards: peer).map(text), source != own, source != peer else {
+                continue
+            }
             return "this machine connects to \(peer) from \(source), not from \(own), so its readers cannot replicate "
                 + "and its endpoints may be refused: give the route to \(peer) `src \(own)` (see ip-route(8))"
         }
