@@ -101,6 +101,16 @@ import Testing
         #expect(try text("keys/ring") == "newer")
     }
 
+    @Test func `a parcel does not lock engines out of the data directory`() throws {
+        let directory = DataDirectory(path: FileManager.default.temporaryDirectory.path + "/parcel-\(UUID())")
+        defer { try? FileManager.default.removeItem(atPath: directory.path) }
+        try directory.prepare()
+        let parcel = Parcel(directory: "/a", stamp: .init(start: .none, number: 1), files: ["topics.json": Data([1])])
+        try ParcelReceiver(directory, logger: Logger(label: "test")).unpack(parcel)
+        #expect(FileManager.default.contents(atPath: directory.topics) == Data([1]))
+        #expect(try FileManager.default.attributesOfItem(atPath: directory.path)[.posixPermissions] as? Int == 0o711)
+    }
+
     @Test func `a process does not get settings that later ones have overtaken`() throws {
         let receiver = ParcelReceiver(DataDirectory(path: "/nowhere"), logger: Logger(label: "test"))
         var applied: [Int] = []

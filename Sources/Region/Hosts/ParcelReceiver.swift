@@ -70,7 +70,8 @@ package final class ParcelReceiver: Sendable {
 
     private func write(_ content: Data, to path: String, wasDurable: Bool) throws {
         let parent = (path as NSString).deletingLastPathComponent
-        try directory.make(parent, mode: 0o700)
+        // Engines' accounts must be able to pass through the data directory itself.
+        if parent != directory.path { try directory.make(parent, mode: 0o700) }
         if path == directory.keyring { try saveKeys(lackingIn: content) }
         // An earlier attempt may have failed after its rename. Otherwise skip the sync, or on a slow disk every retry
         // of a request would expire as the first did.
