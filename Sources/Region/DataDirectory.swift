@@ -120,6 +120,11 @@ package struct DataDirectory: Sendable {
     /// Whether this machine takes commands from the supervisor of another one.
     package var isOfHost: Bool { FileManager.default.fileExists(atPath: ownInvitation) }
 
+    /// Throws on a host, whose copies of the region's files are overwritten by the supervisor's.
+    package func checkIsNoHost() throws {
+        if isOfHost { throw RegionError.isHost(of: try Invitation.load(ownInvitation).zone) }
+    }
+
     /// Whether the metadata file exists. An empty file does not count, because `sqlite3` creates one when pointed at a
     /// missing file. A file that cannot be examined does count, or a possibly older copy would replace it.
     package var hasMetadata: Bool {

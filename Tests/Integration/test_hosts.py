@@ -155,7 +155,9 @@ def test_a_lost_writer_has_a_successor_on_another_machine(machines, committer):
 
 
 def test_a_command_on_a_host_points_to_the_supervisor(machines):
-    assert "ask the region's supervisor" in machines.by_zone["b"].command("failover", check=False).stderr
+    topic = "arn:aws:sns:us-east-1:123456789012:t"
+    for command in (["failover"], ["peer", "remove", "eu-west-1"], ["topic", "set", topic, "http://127.0.0.1:1"]):
+        assert "ask the region's supervisor" in machines.by_zone["b"].command(*command, check=False).stderr
 
 
 @pytest.mark.long

@@ -27,7 +27,7 @@ struct ActivityCommand: ParsableCommand {
             throw RegionError(
                 "\(found.id) has no activity stream", remedy: "start one with `aws rds start-activity-stream`")
         }
-        let store = StreamStore(directory: try region.readableDirectory().streams, logger: Logger(label: "activity"))
+        let store = StreamStore(directory: try region.recordsDirectory().streams, logger: Logger(label: "activity"))
         let stream = ActivityStream.name(ofCluster: resource)
         var next = try since.map { try store.number(at: $0.date, in: stream) } ?? 0
         while true {

@@ -18,7 +18,7 @@ struct AuditCommand: ParsableCommand {
         subcommands: [List.self, Verify.self], defaultSubcommand: List.self)
 
     static func log(_ region: RegionOptions) throws -> AuditLog {
-        AuditLog(directory: try region.readableDirectory().audit)
+        AuditLog(directory: try region.recordsDirectory().audit)
     }
 
     struct List: ParsableCommand {

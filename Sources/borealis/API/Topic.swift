@@ -59,7 +59,7 @@ struct Topic: ParsableCommand {
         }
 
         func run() throws {
-            let directory = try region.readableDirectory()
+            let directory = try region.supervisorsDirectory()
             guard FileManager.default.fileExists(atPath: directory.path) else {
                 throw RegionError("there is no region in \(directory.path)", remedy: "start it with `borealis up`")
             }
@@ -82,7 +82,7 @@ struct Topic: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let directory = try region.readableDirectory()
+            let directory = try region.supervisorsDirectory()
             try PrivateFile.withLock(directory.topics) {
                 var topics = try Topics.load(directory.topics)
                 guard topics.remove(arn) else {

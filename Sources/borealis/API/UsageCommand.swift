@@ -53,7 +53,7 @@ struct UsageCommand: ParsableCommand {
         guard let first = from ?? Day(argument: "\(last.description.dropLast(2))01"), first.number <= last.number else {
             throw ValidationError("--from is after \(last)")
         }
-        let directory = try region.readableDirectory()
+        let directory = try region.recordsDirectory()
         guard directory.exists else {
             throw RegionError("there is no region in \(directory.path)", remedy: "specify its directory with --data")
         }

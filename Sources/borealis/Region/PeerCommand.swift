@@ -51,14 +51,14 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let keys = try region.accessKeys()
+            let (directory, keys) = (try region.supervisorsDirectory(), try region.accessKeys())
             guard let endpoint = keys.networkEndpoint else {
                 throw RegionError(
                     "this region is not reachable from other machines",
                     remedy: "start it with `borealis up --network RANGE`")
             }
-            let authority = try String(contentsOfFile: region.directory.authorityFile, encoding: .utf8)
-            let peer = try KnownRegions.change(region.directory.peers) {
+            let authority = try String(contentsOfFile: directory.authorityFile, encoding: .utf8)
+            let peer = try KnownRegions.change(directory.peers) {
                 $0.invite(from: keys.region, endpoint: endpoint, authority: authority)
             }
             try ConfigurationFile.save(peer, to: DataDirectory.resolve(file))
@@ -74,7 +74,7 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let keys = try region.accessKeys()
+            let (directory, keys) = (try region.supervisorsDirectory(), try region.accessKeys())
             let path = DataDirectory.resolve(file)
             guard let data = FileManager.default.contents(atPath: path),
                 let peer = try? JSONDecoder().decode(KnownRegions.Peer.self, from: data)
@@ -89,10 +89,10 @@ struct PeerCommand: ParsableCommand {
                     "this region is not reachable from other machines",
                     remedy: "start it with `borealis up --network RANGE`")
             }
-            try KnownRegions.change(region.directory.peers) { try $0.join(peer) }
+            try KnownRegions.change(directory.peers) { try $0.join(peer) }
             let end = ContinuousClock.now + Self.patience
             func hasAnswered() throws -> Bool {
-                try KnownRegions.load(region.directory.peers).peers.contains {
+                try KnownRegions.load(directory.peers).peers.contains {
                     $0.region == peer.region && $0.hasAnswered
                 }
             }
@@ -118,7 +118,7 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let wasKnown = try KnownRegions.change(region.readableDirectory().peers) { known in
+            let wasKnown = try KnownRegions.change(region.supervisorsDirectory().peers) { known in
                 defer { known.peers.removeAll { $0.region == name } }
                 return known.peers.contains { $0.region == name }
             }

@@ -180,7 +180,7 @@ struct ProxyRole: ParsableCommand {
 
         private func configurations() throws -> [ProxyConfiguration] {
             if let config { return [try ProxyRole.load(config)] }
-            let directory = try region.readableDirectory().run
+            let directory = try region.supervisorsDirectory().run
             let files = (try? Directory.names(in: directory)) ?? []
             let found = files.filter {
                 RoleKind.proxy.includes($0) && $0.hasSuffix(".json") && !$0.hasSuffix(".targets.json")

@@ -33,6 +33,20 @@ struct RegionOptions: ParsableArguments {
         return found
     }
 
+    /// For commands on files that count only on the supervisor's machine.
+    func supervisorsDirectory() throws -> DataDirectory {
+        let found = try readableDirectory()
+        try found.checkIsNoHost()
+        return found
+    }
+
+    /// For commands that read what the control plane has recorded. A host has that only from when it was the supervisor.
+    func recordsDirectory() throws -> DataDirectory {
+        let found = try readableDirectory()
+        if found.isOfHost { Terminal.note("this machine is a host: the current records are on the supervisor's") }
+        return found
+    }
+
     /// The supervisor's admin socket.
     var client: AdminClient { AdminClient(path: directory.regionSocket) }
 
