@@ -123,18 +123,21 @@ extension MetadataStore {
     }
 
     /// Marks pre-backtrack volumes for removal once their retention has expired. Nothing expires while a cluster's new
-    /// volume is not usable yet: the former one is then the only way back.
+    /// volume is not usable yet: the former one is then the only way back. So the latest one's time counts from then.
     package func expireFormerVolumes(now: Date = Date()) throws {
         func moment(_ seconds: Int) -> Int64 { Int64(now.addingTimeInterval(-Double(seconds)).microseconds) }
         let settled = "backtrack JOIN cluster ON cluster.id = backtrack.cluster AND state = 'available'"
+        let isLatest = "backtrack.rowid = (SELECT max(rowid) FROM backtrack AS other WHERE other.cluster = cluster.id)"
+        let left = "iif(\(isLatest), max(until, cluster.since), until)"
         try write { db in
             try db.execute(
                 sql: """
                     UPDATE volume SET isRemoved = 1 WHERE NOT isRemoved AND id IN (
-                        SELECT backtrack.volume FROM \(settled) WHERE until < ? - max(0, backtrackSeconds - ?) * 1000000)
+                        SELECT backtrack.volume FROM \(settled)
+                        WHERE \(left) < ? - max(0, backtrackSeconds - ?) * 1000000)
                     """, arguments: [moment(Self.keptSeconds), Self.keptSeconds])
             try db.execute(
-                sql: "DELETE FROM backtrack WHERE id IN (SELECT backtrack.id FROM \(settled) WHERE until < ?)",
+                sql: "DELETE FROM backtrack WHERE id IN (SELECT backtrack.id FROM \(settled) WHERE \(left) < ?)",
                 arguments: [moment(Self.knownSeconds)])
         }
     }
