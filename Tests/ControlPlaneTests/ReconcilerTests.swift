@@ -250,6 +250,15 @@ import Testing
         ("ModifyDBInstance", ["DBInstanceIdentifier": "k", "PromotionTier": 0], ["i": 1, "j": 1, "k": 0]),
     ]
 
+    @Test(.mustEnd) func `a cluster whose data is being copied again is not failed over`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        try await fixture.keeper.update { $0.clusters["c"]?.isUnfilled = true }
+        await #expect { try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"]) } throws: {
+            ($0 as? AWSError)?.message.contains("still being copied") == true
+        }
+    }
+
     @Test(.mustEnd, arguments: callsThatFavourK)
     func `a failover heeds the call just before it`(operation: String, input: AWSValue, tiers: [String: Int])
         async throws

@@ -6,6 +6,8 @@ The tests build on each other: the primary cluster goes from one region to the o
 
 import contextlib
 import json
+import os
+import signal
 import socket
 import time
 
@@ -130,9 +132,8 @@ def test_a_clone_of_a_secondary_cluster_takes_writes(regions):
         connection.execute("INSERT INTO heard (n) VALUES (-2)")
 
 
-@pytest.mark.long
-def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
-    volume = regions.status(AWAY)["volume"]
+def leave_behind(regions):
+    """Stops the secondary's region, and has the primary discard the log that it needs."""
     regions.by_name[AWAY].down()
     with regions.connect(HOME) as connection:
         connection.execute("ALTER SYSTEM SET wal_keep_size = 0")
@@ -141,13 +142,45 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
             connection.execute("INSERT INTO heard (n) SELECT max(n) + 1 FROM heard")
             connection.execute("SELECT pg_switch_wal()")
             connection.execute("CHECKPOINT")
+        connection.execute("ALTER SYSTEM RESET wal_keep_size")
+        connection.execute("SELECT pg_reload_conf()")
+
+
+@pytest.mark.long
+def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
+    volume = regions.status(AWAY)["volume"]
+    leave_behind(regions)
     regions.by_name[AWAY].up()
     until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_same()
-    assert any("has discarded its data" in event["Message"] for event in regions.rds[AWAY].describe_events()["Events"])
+    assert any("is copying the primary" in event["Message"] for event in regions.rds[AWAY].describe_events()["Events"])
+    until("the former copy is erased", lambda: not list(regions.by_name[AWAY].directory.glob(f"storage/*/*/{volume}")), 60)
+
+
+@pytest.mark.long
+def test_a_secondary_takes_over_with_its_former_data_during_a_reseed(regions):
+    home, away = regions.by_name[HOME], regions.by_name[AWAY]
+    numbers, volume = regions.numbers(AWAY), regions.status(AWAY)["volume"]
+    leave_behind(regions)
     with regions.connect(HOME) as connection:
-        connection.execute("ALTER SYSTEM RESET wal_keep_size")
-        connection.execute("SELECT pg_reload_conf()")
+        [checkpointer] = connection.execute("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'").fetchone()
+    # A base backup begins with a checkpoint, so the reseed cannot end.
+    os.kill(checkpointer, signal.SIGSTOP)
+    away.up()
+    until("the reseed begins", lambda: (regions.status(AWAY) or {}).get("hasFallback"), 120, context=regions.context)
+    unfinished = regions.status(AWAY)["volume"]
+    regions.change_password(HOME, "newer-than-the-copy")
+    home.crash()
+    regions.fail_over(AWAY)
+    with regions.connect(AWAY) as connection:
+        assert Committer.numbers(connection) == numbers
+        connection.execute("INSERT INTO heard (n) VALUES (-5)")
+    assert regions.status(AWAY)["volume"] == volume
+    until("the partial copy is erased", lambda: not list(away.directory.glob(f"storage/*/*/{unfinished}")), 60)
+    home.up()
+    regions.wait_primary(AWAY)
+    regions.wait_same()
+    regions.switch_over(HOME)
 
 
 @pytest.mark.long

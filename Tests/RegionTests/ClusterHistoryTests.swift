@@ -128,6 +128,58 @@ import VolumeModel
         }
     }
 
+    @Test func `a reseed keeps the former copy until the new one is complete`() throws {
+        try withCluster { metadata, cluster in
+            try metadata.beginAnew(cluster(), on: Self.volume(2), former: .fallback)
+            try metadata.replaceVolume(of: "c", with: Self.volume(3))
+            #expect(try metadata.removedVolumes() == [VolumeID(2)])
+            #expect(try metadata.backupSources().map(\.volume) == [VolumeID(1)])
+            try metadata.setState(.available, cluster: "c")
+            #expect(try metadata.removedVolumes() == [VolumeID(1), VolumeID(2)])
+            #expect(try !metadata.fallBack("c"))
+        }
+    }
+
+    @Test func `a cluster that falls back adopts its former volume`() throws {
+        try withCluster { metadata, cluster in
+            try metadata.beginAnew(cluster(), on: Self.volume(2), former: .fallback)
+            #expect(try metadata.fallBack("c"))
+            #expect(try cluster().volume == VolumeID(1) && cluster().state == .cloned)
+            #expect(try metadata.removedVolumes() == [VolumeID(2)])
+            #expect(try metadata.formerVolumes().isEmpty && metadata.fallbacks().isEmpty)
+        }
+    }
+
+    @Test func `a copy from before another region's failover is saved, but is no fallback`() throws {
+        try withCluster { metadata, cluster in
+            try metadata.beginAnew(cluster(), on: Self.volume(2), former: .fallback)
+            try metadata.beginAnew(cluster(), on: Self.volume(3), former: .unsaved)
+            #expect(try !metadata.fallBack("c"))
+            #expect(try metadata.unsavedVolumes().map(\.volume) == [VolumeID(1)])
+            #expect(try metadata.removedVolumes() == [VolumeID(2)])
+        }
+    }
+
+    @Test func `a cluster removed during a reseed leaves no volume behind`() throws {
+        try withCluster { metadata, cluster in
+            try metadata.beginAnew(cluster(), on: Self.volume(2), former: .fallback)
+            try metadata.removeCluster("c", keepingBackups: 0)
+            #expect(try metadata.removedVolumes() == [VolumeID(1), VolumeID(2)])
+        }
+    }
+
+    @Test func `a backtrack that stalled for days can still be undone for a day`() throws {
+        try withCluster { metadata, cluster in
+            #expect(try metadata.setPaused(true, cluster: "c"))
+            #expect(try metadata.exchange(exchange(cluster(), with: 2), now: Date(timeIntervalSinceNow: -40 * 86_400)))
+            try metadata.setState(.available, cluster: "c")
+            try metadata.expireFormerVolumes(now: Date(timeIntervalSinceNow: 0.9 * 86_400))
+            #expect(try metadata.removedVolumes().isEmpty && metadata.backtracks(of: "c").count == 1)
+            try metadata.expireFormerVolumes(now: Date(timeIntervalSinceNow: 1.1 * 86_400))
+            #expect(try metadata.removedVolumes() == [VolumeID(1)])
+        }
+    }
+
     @Test func `a cluster removed during a backtrack retains its former volume's backups from then on`() throws {
         try withCluster { metadata, cluster in
             #expect(try metadata.setPaused(true, cluster: "c"))

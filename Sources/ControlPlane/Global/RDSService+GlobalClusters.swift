@@ -264,7 +264,7 @@ extension RDSService {
         let successor = try cluster(target.cluster, in: state)
         try await checkKey(of: successor)
         // A reseed may have begun since the reconciler last looked.
-        let isFilled = try await plane.observe().first { $0.id == successor.planeID }?.isFilled != false
+        let found = try await plane.observe().first { $0.id == successor.planeID }
         return try await update { state in
             guard var current = state.globalClusters[global.id], current.primary != account.region else {
                 throw fault(
@@ -284,7 +284,8 @@ extension RDSService {
             else {
                 throw invalidCluster("DB cluster \(target.cluster) has no available instance.")
             }
-            guard isFilled, state.clusters[target.cluster]?.isUnfilled != true else {
+            let isFilled = found?.isFilled != false && state.clusters[target.cluster]?.isUnfilled != true
+            guard isFilled || found?.hasFallback == true else {
                 throw invalidCluster("DB cluster \(target.cluster) has no complete copy of the primary cluster.")
             }
             current.takeOver(in: account.region)

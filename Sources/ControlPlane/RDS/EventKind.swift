@@ -119,8 +119,7 @@ struct EventKind: Sendable {
     /// AWS has no dedicated event for this.
     static let reseeding = EventKind(
         "0180", "notification",
-        "The secondary DB cluster has discarded its data and is copying the primary cluster again. It is unavailable "
-            + "until the copy is complete.")
+        "The secondary DB cluster is copying the primary cluster again. It is unavailable until the copy is complete.")
 
     static func restoreFailed(_ reason: String) -> EventKind {
         EventKind("0354", "failure", "The DB cluster cannot be created; the restore will be retried: \(reason)")

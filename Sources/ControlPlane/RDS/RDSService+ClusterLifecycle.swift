@@ -103,6 +103,9 @@ extension RDSService {
         return try await update { state in
             var record = try cluster(name, in: state)
             try checkAvailable(record)
+            guard record.isUnfilled != true else {
+                throw invalidCluster("Cluster \(record.id) cannot be failed over, its data is still being copied.")
+            }
             let target = try wanted.map { try failoverTarget($0, of: record, in: state) }
             let readers = state.members(of: record.id).filter { !state.isWriter($0, of: record) }
             guard readers.contains(where: { $0.status == .available }) else {

@@ -32,6 +32,9 @@ extension RDSService {
 
     func checkFilled(_ cluster: ClusterRecord) throws(AWSError) {
         guard cluster.isUnfilled != true else {
+            if state.isSecondary(cluster, in: account.region), !state.members(of: cluster.id).isEmpty {
+                throw invalidCluster("The DB cluster \(cluster.id) is still copying its primary cluster.")
+            }
             throw invalidCluster(
                 "The DB cluster \(cluster.id) has no data until its first DB instance starts: "
                     + "create one, or do without the snapshot.")

@@ -124,6 +124,8 @@ package struct ObservedCluster: Sendable {
     package var isFilled = true
     /// Whether a backtrack or an upgrade is filling it. Without instances, a snapshot has the data from before that.
     package var hasFormerData = false
+    /// Whether it is being reseeded, and can be promoted with its data from before that.
+    package var hasFallback = false
     /// The key that seals the volume's data key; nil for the region's own.
     package var masterKey: String?
     /// Whether the writer cannot start because the master key is unusable.

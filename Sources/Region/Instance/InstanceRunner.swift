@@ -330,7 +330,10 @@ package final class InstanceRunner: Sendable {
     private func runAttachment() throws {
         let began = ContinuousClock.now
         ensureResponder()
-        if role.mayCreate, try Milestone.volumeFilled.isReached(by: role) { state.withLock { $0.created = true } }
+        if role.mayCreate {
+            try Milestone.volumeFilled.forgetOthers(than: role)
+            if try Milestone.volumeFilled.isReached(by: role) { state.withLock { $0.created = true } }
+        }
         enter(.attaching)
         try clearUpAfterFormerAccount()
         try killLeftovers()

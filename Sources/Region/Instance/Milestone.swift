@@ -24,6 +24,12 @@ enum Milestone: String {
 
     func isReached(by role: RoleConfiguration.Instance) throws -> Bool { try volume(in: role.directory) == role.volume }
 
+    /// Forgets that another volume has reached this milestone. A cluster that returns to it must reach it again.
+    func forgetOthers(than role: RoleConfiguration.Instance) throws {
+        guard try !["", role.volume].contains(volume(in: role.directory)) else { return }
+        try PrivateFile.write(Data(), to: path(role.directory))
+    }
+
     func reach(_ role: RoleConfiguration.Instance) throws {
         try PrivateFile.write(Data(role.volume.utf8), to: path(role.directory))
     }

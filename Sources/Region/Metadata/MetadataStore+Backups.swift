@@ -26,7 +26,7 @@ extension MetadataStore {
         let current = try clusters().compactMap { cluster -> ClusterRecord? in
             try cluster.state == .available ? cluster : beforeExchange(cluster)
         }
-        return try current + unsavedVolumes()
+        return try current + unsavedVolumes() + fallbacks()
     }
 
     /// Runs in the transaction that deletes the cluster. A cluster that was never filled has no backups.

@@ -5,34 +5,82 @@ internal import GRDB
 internal import Keyring
 internal import VolumeModel
 
-/// Clusters' roles in global clusters. They are sealed because they contain other regions' passwords.
+/// Clusters' roles in global clusters, and the volumes that they leave when they are reseeded.
 extension MetadataStore {
+    /// The role is sealed because it contains another region's passwords.
     func setGlobalPart(_ part: WrappedKey, cluster: String) throws {
         let data = try JSONEncoder().encode(part)
         try execute("UPDATE cluster SET global = ? WHERE id = ?", [data, cluster])
     }
 
-    /// Resets a filled cluster so that it is refilled on a new volume. Its backups are kept as if it had been removed,
-    /// because they may hold data that no other region has.
-    ///
-    /// - Parameter savingOld: whether storage nodes keep the old volume for a snapshot, until `endSaving`
-    func beginAnew(_ cluster: ClusterRecord, on volume: VolumeRecord, savingOld: Bool) throws {
+    /// What becomes of a secondary cluster's last complete copy when it is reseeded.
+    package enum FormerCopy {
+        /// The cluster returns to it if it is promoted before the new copy is complete.
+        case fallback
+        /// It belongs to a history that a failover has ended, and is kept only until `endSaving`.
+        case unsaved
+    }
+
+    /// Resets a cluster so that it is refilled on a new volume. Its backups are kept as if it had been removed, because
+    /// they may hold data that no other region has.
+    package func beginAnew(_ cluster: ClusterRecord, on volume: VolumeRecord, former: FormerCopy) throws {
         try write { db in
             try Self.retire(volumeOf: cluster.id, keepingBackups: cluster.backupDays, db)
             try db.execute(
-                sql: "UPDATE cluster SET state = 'creating', origin = NULL WHERE id = ?", arguments: [cluster.id])
+                sql: """
+                    UPDATE volume SET fallbackOf = :id
+                    WHERE id = (SELECT volume FROM cluster WHERE id = :id AND state <> 'creating');
+                    UPDATE cluster SET state = 'creating', origin = NULL WHERE id = :id
+                    """, arguments: ["id": cluster.id])
             try Self.replaceVolume(of: cluster.id, with: volume, db)
-            guard savingOld else { return }
+            guard former == .unsaved else { return }
             try db.execute(
-                sql: "UPDATE volume SET unsavedOf = ? WHERE id = ?", arguments: [cluster.id, "\(cluster.volume)"])
+                sql: "UPDATE volume SET unsavedOf = fallbackOf, fallbackOf = NULL WHERE fallbackOf = ?",
+                arguments: [cluster.id])
         }
     }
 
+    /// The copies that clusters had before their unfinished reseeds, each as the record that its cluster had on it.
+    package func fallbacks() throws -> [ClusterRecord] { try formerCopies(ownedBy: "fallbackOf") }
+
+    /// Abandons a cluster's reseed, and returns it to its former copy. That may predate the master password, so the
+    /// writer adopts it like a clone.
+    ///
+    /// - Returns: false if it has none
+    package func fallBack(_ cluster: String) throws -> Bool {
+        try write { db in
+            guard
+                let former = try String.fetchOne(
+                    db, sql: "SELECT id FROM volume WHERE fallbackOf = ?", arguments: [cluster])
+            else { return false }
+            try Self.remove(volumeOf: cluster, db)
+            try db.execute(
+                sql: """
+                    UPDATE volume SET isRemoved = 0, fallbackOf = NULL WHERE id = :former;
+                    DELETE FROM formerVolume WHERE id = :former;
+                    UPDATE cluster SET volume = :former, state = 'cloned' WHERE id = :cluster
+                    """, arguments: ["former": former, "cluster": cluster])
+            return true
+        }
+    }
+
+    package func dropFallback(of cluster: String) throws { try write { try Self.dropFallback(of: cluster, $0) } }
+
+    static func dropFallback(of cluster: String, _ db: Database) throws {
+        try db.execute(sql: "UPDATE volume SET fallbackOf = NULL WHERE fallbackOf = ?", arguments: [cluster])
+    }
+
     /// The volumes that await a snapshot after `beginAnew`, each as the record that its cluster had on it.
-    func unsavedVolumes() throws -> [ClusterRecord] {
+    package func unsavedVolumes() throws -> [ClusterRecord] { try formerCopies(ownedBy: "unsavedOf") }
+
+    func endSaving(_ volume: VolumeID) throws {
+        try execute("UPDATE volume SET unsavedOf = NULL WHERE id = ?", ["\(volume)"])
+    }
+
+    private func formerCopies(ownedBy column: String) throws -> [ClusterRecord] {
         let owners = try database.read { db -> [(volume: String, cluster: String)] in
-            try Row.fetchAll(db, sql: "SELECT id, unsavedOf FROM volume WHERE unsavedOf IS NOT NULL").map { row in
-                (volume: row["id"] as String, cluster: row["unsavedOf"] as String)
+            try Row.fetchAll(db, sql: "SELECT id, \(column) FROM volume WHERE \(column) IS NOT NULL").map { row in
+                (volume: row["id"] as String, cluster: row[column] as String)
             }
         }
         return try owners.compactMap { owner -> ClusterRecord? in
@@ -41,9 +89,5 @@ extension MetadataStore {
             before.state = .available
             return before
         }
-    }
-
-    func endSaving(_ volume: VolumeID) throws {
-        try execute("UPDATE volume SET unsavedOf = NULL WHERE id = ?", ["\(volume)"])
     }
 }

@@ -115,5 +115,6 @@ extension MetadataStore {
         ALTER TABLE volume ADD COLUMN hasUnsignedBackups INTEGER NOT NULL DEFAULT 0;
         UPDATE volume SET hasUnsignedBackups = 1;
         """,
+        "fallbacks": "ALTER TABLE volume ADD COLUMN fallbackOf TEXT REFERENCES cluster (id) ON DELETE SET NULL",
     ]
 }

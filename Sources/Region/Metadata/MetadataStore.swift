@@ -136,11 +136,12 @@ package final class MetadataStore: Sendable {
         return found
     }
 
-    /// Volumes that no cluster has any more and that await no snapshot; storage nodes may still hold them.
+    /// Volumes that no cluster has or needs any more; storage nodes may still hold them.
     package func removedVolumes() throws -> [VolumeID] {
         try database.read { db in
-            try String.fetchAll(db, sql: "SELECT id FROM volume WHERE isRemoved AND unsavedOf IS NULL ORDER BY id")
-                .map(Self.volume)
+            try String.fetchAll(
+                db, sql: "SELECT id FROM volume WHERE isRemoved AND ifnull(unsavedOf, fallbackOf) IS NULL ORDER BY id"
+            ).map(Self.volume)
         }
     }
 
@@ -254,9 +255,12 @@ package final class MetadataStore: Sendable {
     }
 
     package func setState(_ state: ClusterRecord.State, cluster: String) throws {
-        try execute(
-            "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
-            [state.rawValue, Int64(Date().microseconds), cluster])
+        try write { db in
+            try db.execute(
+                sql: "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
+                arguments: [state.rawValue, Int64(Date().microseconds), cluster])
+            if state == .available { try Self.dropFallback(of: cluster, db) }
+        }
     }
 
     /// Records the major version of a cluster, and of its former volumes, if that is not known yet.

@@ -230,7 +230,9 @@ package final class RoleProcess: Sendable {
             current.role.part == role.part && current.role.volume == role.volume
             && current.role.generation ?? 0 >= role.generation ?? 0
         // A runner that gave up its volume has exited. Replace it if the cluster becomes primary on that volume anyway.
-        let isCalledBack = current.isIncomplete && !role.mayCreate && role.engine.replication?.isPrimary == true
+        let isCalledBack =
+            current.isIncomplete && (!role.mayCreate || role.isCloned == true)
+            && role.engine.replication?.isPrimary == true
         if isSame && !current.isStopping && !isCalledBack { return try current.reconfigure(role.engine) }
         successors.withLock { $0[role.id] = role }
         // Killing is safe: a reader's files are discarded, and a demoted writer already has a successor.

@@ -394,10 +394,8 @@ struct RegionSetup {
     }
 
     /// Gives a secondary cluster an empty volume, for a copy of the primary one.
-    ///
-    /// - Parameter savingOld: whether its old volume gets a snapshot
-    func fillAnew(_ cluster: ClusterRecord, savingOld: Bool = false) throws {
-        try withFreshVolume(for: cluster.id) { try metadata.beginAnew(cluster, on: $0, savingOld: savingOld) }
+    func fillAnew(_ cluster: ClusterRecord, former: MetadataStore.FormerCopy) throws {
+        try withFreshVolume(for: cluster.id) { try metadata.beginAnew(cluster, on: $0, former: former) }
     }
 
     private func withFreshVolume(for cluster: String, _ record: (VolumeRecord) throws -> Void) throws {

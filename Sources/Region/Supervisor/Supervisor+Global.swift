@@ -7,7 +7,9 @@ internal import Foundation
 internal import Keyring
 internal import Logging
 internal import NetworkModel
+internal import StorageNode
 internal import Synchronization
+internal import VolumeDriver
 internal import VolumeModel
 
 /// Members of global clusters. The regions' control planes agree on the primary, and this extension applies the result.
@@ -19,6 +21,10 @@ extension Supervisor {
     private static let peerPatience: Duration = .seconds(30)
     /// How long a discarded volume waits for its snapshot. The new copy may need its disk space.
     private static let snapshotPatience: Duration = .seconds(3600)
+    /// A reseed takes a few seconds to fill this much of a node's disk.
+    private static let reseedRoomBytes: UInt64 = 2 << 30
+    /// More than a reseed writes before it has reached the primary.
+    private static let begunReseedBytes: UInt64 = 1 << 20
 
     /// Where other regions replicate from a cluster, and how.
     func globalSource(of id: String) throws -> GlobalSource {
@@ -52,24 +58,28 @@ extension Supervisor {
         guard var part = command.global else { throw Self.unclear }
         let cluster = try cluster(id)
         let known = try setup.globalPart(of: cluster)
-        if part.isPrimary, known?.isPrimary == false, cluster.state != .available {
-            // It would begin with an empty database, and the other regions would copy that.
-            throw RegionError(
-                "\(id) has no complete copy of the primary cluster",
-                remedy: part.isShared
-                    ? "let another region take over"
-                    : "delete it, unless its copy or an unplanned-global-failover snapshot of it is still under way")
+        if part.isPrimary, known?.isPrimary == false, cluster.state == .creating {
+            // Without a former copy it would begin with an empty database, and the other regions would copy that.
+            guard try setup.metadata.fallBack(id) else {
+                throw RegionError(
+                    "\(id) has no complete copy of the primary cluster",
+                    remedy: part.isShared
+                        ? "let another region take over"
+                        : "delete it, unless its copy or an unplanned-global-failover snapshot of it is still under way"
+                )
+            }
+            logger.warning("promoting a cluster with its data from before the reseed", metadata: ["cluster": "\(id)"])
         }
         if let known, !part.isPrimary {
             if part.source != nil, known.lossTerm != part.lossTerm {
                 logger.notice("rebuilding a cluster from the new primary", metadata: ["cluster": "\(id)"])
                 var first = part
-                // After a crash the old volume must not follow the new primary: `repeatCopy` would discard it unsaved.
+                // After a crash the old volume must not follow the new primary: `repeatCopy` would drop it unsaved.
                 (first.source, first.lossTerm) = (nil, known.lossTerm)
                 try setup.save(first, of: id)
                 CrashPoint.pass("global-demoted")
-                // A copy in progress comes from the old primary too, but has nothing to save.
-                try setup.fillAnew(cluster, savingOld: cluster.state == .available)
+                // A copy in progress comes from the old primary too.
+                try setup.fillAnew(cluster, former: .unsaved)
             } else if part.source == nil {
                 // The primary's region is unreachable. Readers here still need its replication account.
                 (part.source, part.lossTerm) = (known.source, known.lossTerm)
@@ -93,8 +103,26 @@ extension Supervisor {
             let cluster = try self.cluster(cluster.id)
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
             logger.notice("rebuilding a secondary cluster", metadata: ["cluster": "\(cluster.id)"])
-            try setup.fillAnew(cluster)
+            try setup.fillAnew(cluster, former: .fallback)
             try tellMembers(of: cluster.id)
+        }
+    }
+
+    /// Gives up the copies that clusters had before their reseeds, if too few nodes have room left for the new ones.
+    func makeRoomForReseeds() throws {
+        let fallbacks = try setup.metadata.fallbacks()
+        guard !fallbacks.isEmpty else { return }
+        let full = processes().values.flatMap(\.nodes).count { $0.freeBytes ?? .max < Self.reseedRoomBytes }
+        guard full > Membership.copies - Membership.writeQuorum else { return }
+        for cluster in fallbacks {
+            // While no copy is under way, the primary may be lost and the fallback be all that is left.
+            guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status, writer.phase == .creating,
+                writer.volume != "\(cluster.volume)", writer.driver?.vdl ?? 0 > Self.begunReseedBytes
+            else { continue }
+            logger.warning(
+                "the disks are nearly full: discarding a cluster's data from before its reseed",
+                metadata: ["cluster": "\(cluster.id)"])
+            try setup.metadata.dropFallback(of: cluster.id)
         }
     }
 

@@ -9,9 +9,9 @@ internal import VolumeModel
 /// Changing the members of volumes that have no writer.
 ///
 /// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or
-/// without instances, and for the volume that a cluster had before a backtrack, the supervisor runs a *stand-in*: a
-/// driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it and continues
-/// the change, as after any takeover.
+/// without instances, and for the volume that a cluster had before a backtrack or a reseed, the supervisor runs a
+/// *stand-in*: a driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it and
+/// continues the change, as after any takeover.
 extension Supervisor {
     /// The running stand-ins. They know only the nodes that existed when they started.
     struct StandIns {
@@ -89,11 +89,11 @@ extension Supervisor {
         try setup.metadata.clusters().map { ($0.volume, $0) } + formerVolumes().map { ($0, nil) }
     }
 
-    /// The volumes that clusters had before a backtrack. One that has missed an earlier replacement is left to its
-    /// backups.
+    /// The volumes that clusters had before a backtrack or an unfinished reseed. One that has missed an earlier
+    /// replacement is left to its backups.
     func formerVolumes() throws -> [VolumeID] {
         let nodes = Set(try setup.metadata.nodes().map(\.id))
-        return try setup.metadata.backtrackedVolumes().filter { volume in
+        return try (setup.metadata.backtrackedVolumes() + setup.metadata.fallbacks().map(\.volume)).filter { volume in
             try setup.metadata.groups(of: volume).allSatisfy { nodes.isSuperset(of: $0.membership.nodes) }
         }
     }

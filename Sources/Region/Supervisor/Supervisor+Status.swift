@@ -117,7 +117,7 @@ extension Supervisor {
     ) throws -> [StatusReport.Cluster] {
         let instances = answers.values.flatMap(\.instances)
         let known = try setup.metadata.instances()
-        let volumes = try setup.metadata.volumes()
+        let (volumes, fallbacks) = (try setup.metadata.volumes(), try setup.metadata.fallbacks())
         return try records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
@@ -143,6 +143,7 @@ extension Supervisor {
                 backupDays: record.backupDays,
                 pauseSeconds: record.pauseSeconds > 0 ? record.pauseSeconds : nil,
                 isFilled: record.state == .available, hasFormerData: hasFormerData,
+                hasFallback: fallbacks.contains { $0.id == record.id } ? true : nil,
                 backupTrouble: record.backupDays > 0 ? backups.trouble(of: record.volume) : nil,
                 backupDamage: backups.damage(of: record.volume),
                 masterKey: volumes.first { $0.id == record.volume }?.dataKey.customerKey,

@@ -26,6 +26,7 @@ extension Supervisor {
                 let now = Date(microseconds: ExpiryClock.now)
                 try setup.metadata.expireFormerVolumes(now: now)
                 try saveDiscardedVolumes(&unsaved)
+                try makeRoomForReseeds()
                 for volume in try setup.metadata.removedVolumes()
                 where isForgotten(volume, &announced) && removeFromNodes(volume) {
                     CrashPoint.pass("volume-told")

@@ -53,6 +53,7 @@ struct LocalDataPlane: DataPlane {
             (observed.upgradeID, observed.upgradeFailure) = (cluster.upgrade?.id, cluster.upgrade?.failure)
             observed.isFilled = cluster.isFilled ?? true
             observed.hasFormerData = cluster.hasFormerData ?? false
+            observed.hasFallback = cluster.hasFallback ?? false
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == .locked
             observed.isStopped = cluster.status == .stopped

@@ -86,6 +86,12 @@ class Regions:
         self.rds[name].failover_global_cluster(
             GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name), AllowDataLoss=True)
 
+    def change_password(self, primary, password):
+        """Waits until all regions have recorded it."""
+        self.rds[primary].modify_db_cluster(
+            DBClusterIdentifier=CLUSTERS[primary], MasterUserPassword=password, ApplyImmediately=True)
+        until("all regions have the password", lambda: all(password in self.url(name) for name in self.rds), 60)
+
     def is_writer(self, name):
         """Whether a region takes its own member for the primary."""
         return any(m["IsWriter"] for m in self.describe(name)["GlobalClusterMembers"] if m["DBClusterArn"] == self.arn(name))

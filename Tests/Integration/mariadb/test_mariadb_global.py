@@ -247,8 +247,14 @@ def test_a_repeatedly_killed_secondary_applies_nothing_twice(regions, seed, rng)
         bank.stop()
     with regions.connect(AWAY) as connection:
         connection.execute("INSERT INTO commits.heard (n) SELECT MAX(n) + 1 FROM commits.heard")
-    regions.wait_same()
-    assert compare(regions.url(AWAY), regions.url(HOME), has_loose=False) == []
+
+    def is_compared():
+        """The secondary may find only now that it has to restart, for a transaction that it has left prepared."""
+        regions.wait_same()
+        with contextlib.suppress(Lost):
+            assert compare(regions.url(AWAY), regions.url(HOME), has_loose=False) == []
+            return True
+    until("the secondary stays up for a comparison", is_compared, context=regions.context)
 
 
 @pytest.mark.long
@@ -264,6 +270,31 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
     until("the volume is rebuilt", lambda: regions.status(HOME)["volume"] != volume, 120, context=regions.context)
     regions.wait_primary(AWAY)
     agree(regions, AWAY, HOME)
+
+
+@pytest.mark.long
+def test_a_secondary_takes_over_with_its_former_data_during_a_reseed(regions):
+    home, away = regions.by_name[HOME], regions.by_name[AWAY]
+    numbers, volume = regions.numbers(HOME), regions.status(HOME)["volume"]
+    # No copy can start while a directory is in the place of this file.
+    obstacle = home.directory / "instances" / regions.status(HOME)["writer"]["id"] / "engine/source-header"
+    home.down()
+    obstacle.mkdir()
+    with regions.connect(AWAY) as connection:
+        connection.execute("INSERT INTO commits.heard (n) SELECT MAX(n) + 1 FROM commits.heard")
+        connection.execute("RESET MASTER")
+    home.up()
+    until("the reseed begins", lambda: regions.status(HOME).get("hasFallback"), 120, context=regions.context)
+    regions.change_password(AWAY, "newer-than-the-copy")
+    away.crash()
+    obstacle.rmdir()
+    regions.fail_over(HOME)
+    assert regions.numbers(HOME) == numbers and regions.status(HOME)["volume"] == volume
+    away.up()
+    regions.wait_primary(HOME)
+    regions.change_password(HOME, "newer-still")
+    agree(regions, HOME, AWAY)
+    regions.switch_over(AWAY)
 
 
 @pytest.mark.long
