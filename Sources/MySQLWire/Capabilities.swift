@@ -55,6 +55,8 @@ public struct MySQLStatus: OptionSet, Sendable, Hashable {
     public static let cursorExists = MySQLStatus(rawValue: 64)
     public static let lastRowSent = MySQLStatus(rawValue: 128)
     public static let noBackslashEscapes = MySQLStatus(rawValue: 1 << 9)
+    /// The result set holds a procedure's OUT parameters.
+    public static let outParameters = MySQLStatus(rawValue: 1 << 12)
     public static let sessionStateChanged = MySQLStatus(rawValue: 1 << 14)
     public static let ansiQuotes = MySQLStatus(rawValue: 1 << 15)
 }

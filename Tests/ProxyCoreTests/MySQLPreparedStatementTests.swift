@@ -7,6 +7,21 @@ import ProxyCore
 import Testing
 
 @Suite struct MySQLPreparedStatementTests {
+    @Test(arguments: [1, Int.max])
+    func `the OK after MySQL's OUT parameters is announced`(chunk: Int) throws {
+        let relay = MySQLRelay()
+        try relay.say(.prepare, "CALL p()")
+        try relay.answer(MySQLReply.packets([MySQLReply.prepared(1)]))
+        try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 0, 1, 0, 0, 0]) }
+        // For the proxy's own statement, which precedes a CALL.
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        _ = relay.takeGot()
+        let more = MySQLReply.eof([.autocommit, .moreResults, .outParameters])
+        let start: [[UInt8]] = [[1], Array("def".utf8), more, [0, 0, 9]]
+        try relay.answer(MySQLReply.packets(start + [MySQLReply.eof(), MySQLReply.ok()]), chunk: chunk)
+        #expect(relay.takeGot() == MySQLReply.packets(start + [more, MySQLReply.ok()]))
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = MySQLRelay(registry: registry)

@@ -107,6 +107,8 @@ public final class MySQLBackendSession {
     /// The client has received the start of its response.
     private(set) var answerStarted = false
     private var phase = Phase.first
+    /// The current result set holds a procedure's OUT parameters.
+    private var hasOutParameters = false
     private var prepared: [ObjectIdentifier: Prepared] = [:]
     private var useCounter: UInt64 = 0
     private var carry = RelayCarry()
@@ -363,7 +365,7 @@ public final class MySQLBackendSession {
             } else {
                 try endOfColumns(front, payload)
             }
-        case .rows: try endOfRows(front, payload)
+        case .rows: try endOfRows(front, hasOutParameters ? endOfOutParameters(payload, &replacement) : payload)
         case .definitions(let left):
             if forwarded { capturedAnswer?.writeImmutableBuffer(MySQLBackendSession.packet(input, index, limit)) }
             if left > 1 { phase = .definitions(left - 1) } else { endPreparation(front) }
@@ -457,7 +459,23 @@ public final class MySQLBackendSession {
             finish(front)
         } else {
             phase = .rows
+            hasOutParameters = eof.status.contains(.outParameters)
         }
+    }
+
+    /// The procedure's OK follows. MySQL announces it only to clients that use EOF-less result sets, and most others
+    /// would take it for the response to their next command.
+    private func endOfOutParameters(_ payload: ByteBuffer, _ replacement: inout ByteBuffer?) -> ByteBuffer {
+        hasOutParameters = false
+        guard let eof = try? MySQLBackendSession.eof(payload), !eof.status.contains(.moreResults) else {
+            return payload
+        }
+        var (announcing, packet) = (payload, ByteBuffer())
+        let status = eof.status.union([.moreResults, .outParameters])
+        announcing.setInteger(status.rawValue, at: payload.readerIndex + 3, endianness: .little)
+        MySQLPacket.write(announcing, sequence: lastSequence, to: &packet)
+        replacement = packet
+        return announcing
     }
 
     private func endOfRows(_ front: Expectation, _ payload: ByteBuffer) throws(MySQLWireError) {
@@ -466,7 +484,7 @@ public final class MySQLBackendSession {
         }
         let eof = try MySQLBackendSession.eof(payload)
         status = eof.status
-        status.remove([.moreResults, .sessionStateChanged, .lastRowSent, .cursorExists])
+        status.remove([.moreResults, .sessionStateChanged, .lastRowSent, .cursorExists, .outParameters])
         if !front.swallowed {
             report.warnings = Int(eof.warnings)
             report.hasRows = true
