@@ -11,6 +11,8 @@ public struct ServerError: Error, Equatable, Sendable {
     public var message: String
     public var detail: String?
     public var hint: String?
+    /// The server's function that raised it. Unlike the message, it is not translated. It is read, but never written.
+    public var routine: String?
 
     public init(
         severity: String = "ERROR", code: String, message: String, detail: String? = nil, hint: String? = nil
@@ -41,6 +43,7 @@ public struct ServerError: Error, Equatable, Sendable {
             case UInt8(ascii: "M"): message = text
             case UInt8(ascii: "D"): detail = text
             case UInt8(ascii: "H"): hint = text
+            case UInt8(ascii: "R"): routine = text
             default: break
             }
             index = next

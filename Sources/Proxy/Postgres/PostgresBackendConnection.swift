@@ -139,7 +139,7 @@ extension PostgresBackendConnection {
 
     /// The limits of a role and of a database have the same code.
     static func isServerFull(_ error: ServerError) -> Bool {
-        error.code == "53300" && ["too many clients", "connection slots"].contains { error.message.contains($0) }
+        error.code == "53300" && !["InitializeSessionUserId", "CheckMyDatabase"].contains(error.routine)
     }
 
     static func initialQueryFailure(_ message: String) -> ServerError { .fatal("08004", message) }
