@@ -463,6 +463,8 @@ def test_users_of_mariadb_come_from_secrets_and_tokens(api, maria):
         host = available(api, name)["Endpoint"]
         until("the proxy accepts the user", lambda: refused_or(host, user="web", password="web-1") == "web@%", 30)
         assert refused_or(host, user="web", password="wrong") == 1045
+        with pymysql.connect(host=host, port=3306, user="web", password="web-1") as c:
+            assert c.server_capabilities & pymysql.constants.CLIENT.LOCAL_FILES
         secure = {"ssl": {"check_hostname": False, "verify_mode": None}}
         token = rds.generate_db_auth_token(DBHostname=host, Port=3306, DBUsername="batch")
         assert user(host, user="batch", password=token, **secure) == "batch@%"

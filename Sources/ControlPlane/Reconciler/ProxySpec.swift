@@ -45,6 +45,7 @@ struct ProxySettings: Encodable {
         var idleClientTimeoutSeconds: Int
         var initQuery: String?
         var sessionPinningFilters: [String]
+        var allowLocalInfile: Bool?
     }
     struct IAM: Encodable {
         struct Key: Encodable {

@@ -186,7 +186,8 @@ extension Reconciler {
             targetMaxConnections: connections, maxConnectionsPercent: proxy.pool.connectionsPercent,
             maxIdleConnectionsPercent: proxy.pool.idlePercent,
             connectionBorrowTimeoutSeconds: proxy.pool.borrowSeconds, idleClientTimeoutSeconds: proxy.idleClientSeconds,
-            initQuery: proxy.pool.initQuery, sessionPinningFilters: proxy.pool.pinningFilters)
+            initQuery: proxy.pool.initQuery, sessionPinningFilters: proxy.pool.pinningFilters,
+            allowLocalInfile: proxy.family == .mysql ? true : nil)
     }
 
     /// A token is valid if one of the region's access keys signed it for one of the proxy's addresses and ports, and
