@@ -136,6 +136,27 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true])
+    func `members of a global cluster log what a reseed depends on`(isGlobal: Bool) throws {
+        let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        var settings = EngineSettings(
+            engine: .postgres, binaries: "/bin", account: nil, directory: "\(path)/engine", host: "127.67.0.2",
+            port: 5432, superuser: "postgres", password: "secret",
+            overrides: ["lc_messages": "de_DE.utf8", "log_min_messages": "PANIC"])
+        settings.replication = ReplicationSettings(
+            source: nil, account: ReplicationAccount(user: "replicator", password: "hidden"), hasReaders: false,
+            serverNumber: 1, minimums: [:])
+        settings.replication?.remotes = isGlobal ? ["10.0.9.0/28"] : []
+        try PostgresEngine(settings).prepare()
+        let lines = try String(contentsOfFile: "\(path)/engine/postgresql.conf", encoding: .utf8).split(separator: "\n")
+        let last = ["lc_messages", "log_min_messages"].map { name in
+            lines.last { $0.hasPrefix(name) }?.split(separator: "'")[1]
+        }
+        #expect(last == (isGlobal ? ["C", "log"] : ["de_DE.utf8", "PANIC"]))
+    }
+
     @Test func `a secondary cluster is copied over TLS, with no password on the command line`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }

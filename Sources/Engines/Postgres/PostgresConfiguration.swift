@@ -228,6 +228,13 @@ package struct PostgresConfiguration: Sendable {
         }
         if forcesTLS { lines.append(Self.line("ssl", "on", "required by \(Self.forceTLS)")) }
         if tokenMethod != nil { lines.append(Self.line("ssl", "on", "IAM tokens are accepted only over TLS")) }
+        if replication?.isSecondary == true || replication?.remotes?.isEmpty == false {
+            let reason = "a secondary cluster learns from the log that it must be reseeded"
+            lines.append(Self.line("lc_messages", "C", reason))
+            if ["fatal", "panic"].contains(overrides["log_min_messages"]?.lowercased()) {
+                lines.append(Self.line("log_min_messages", "log", reason))
+            }
+        }
         if let replication {
             lines += ["", "# Must be at least the writer's values: postgresql.org/docs/15/hot-standby.html."]
             // This also applies to a promoted reader, which must recover its predecessor's prepared transactions.
