@@ -39,6 +39,9 @@ extension RDSService {
             guard record.activity == nil else {
                 throw invalidCluster("DB cluster \(record.id) already has an activity stream.")
             }
+            guard offers.offer(for: record)?.isMySQL != true else {
+                throw AWSError.invalidCombination("Activity streams are not supported with MySQL; use MariaDB.")
+            }
             if let offer = offers.offer(for: record),
                 let missing = offer.kind.missingAuditLibrary(binaries: offer.binaries)
             {

@@ -103,6 +103,9 @@ struct EngineSession: Sendable {
         MySQLServerError.refusedLoginCodes.contains { "\(error)".contains("ERROR \($0) ") }
     }
 
+    /// Whether MySQL has refused a new password because the account has had it before.
+    static func isReuse(_ error: any Error) -> Bool { "\(error)".contains("ERROR 3638 ") }
+
     /// Creates a database if it does not exist.
     func ensureDatabase(_ name: String) throws {
         switch kind {
@@ -138,11 +141,13 @@ struct EngineSession: Sendable {
             let proof =
                 MariaEngine.passwordHash(of: password, binaries: offer.binaries)
                 .map { "VIA mysql_native_password USING \(Self.literal($0))" } ?? "BY \(Self.literal(password))"
+            // MySQL may refuse the password for the master user alone. One statement changes both accounts or neither.
+            let next = offer.isMySQL ? "," : ";\nALTER USER"
             try run(
                 """
                 SET sql_mode = 'NO_BACKSLASH_ESCAPES' /*M!, max_statement_time = \(Self.lockSeconds) */;
-                ALTER USER IF EXISTS '\(MariaEngine.watcher)'@'localhost' IDENTIFIED \(proof);
-                ALTER USER \(Self.literal(user))@'%' IDENTIFIED \(proof);
+                ALTER USER IF EXISTS '\(MariaEngine.watcher)'@'localhost' IDENTIFIED \(proof)\(next) \
+                \(Self.literal(user))@'%' IDENTIFIED \(proof);
                 """)
         }
     }
@@ -153,6 +158,7 @@ struct EngineSession: Sendable {
 extension EngineSession {
     /// The engine's own list of configurable parameters.
     func parameterCatalog(of offer: EngineOffer) throws -> ParameterCatalogRecord {
+        if offer.isMySQL { return try MySQLOptions.catalog(of: offer) }
         let question = CatalogQuestion(kind: kind)
         return question.catalog(of: offer, try run(question.sql + ";"))
     }

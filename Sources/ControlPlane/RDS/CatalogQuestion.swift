@@ -8,6 +8,8 @@ struct CatalogQuestion {
     static let revision = 5
 
     let kind: EngineKind
+    /// Whether the engine is given `MariaTimeZones`.
+    var hasNamedZones = true
 
     /// One query without a semicolon, whose rows `catalog` understands.
     var sql: String {
@@ -53,27 +55,28 @@ struct CatalogQuestion {
     }
 
     /// The server lists no allowed values, but an unknown zone prevents its start.
-    private static let timeZones: String = {
+    private var timeZones: String {
         let offsets = (-25...28).map { halves in
             let (sign, minutes) = (halves < 0 ? "-" : "+", abs(halves) * 30)
             let (hours, rest) = minutes.quotientAndRemainder(dividingBy: 60)
             return "\(sign)\(hours < 10 ? "0" : "")\(hours):\(rest == 0 ? "00" : "30")"
         }
-        return (["SYSTEM"] + offsets + MariaTimeZones.names).joined(separator: ",")
-    }()
+        return (["SYSTEM"] + offsets + (hasNamedZones ? MariaTimeZones.names : [])).joined(separator: ",")
+    }
 
     private func maria(_ row: [String]) -> ParameterCatalogRecord.Parameter {
         let type =
             switch row[2] {
             case "BOOLEAN": "boolean"
             case "DOUBLE": "float"
+            case "INTEGER": "integer"
             case "SET", "FLAGSET": "list"
             case "ENUM", "VARCHAR", "VARCHAR(0)": "string"
             default: row[3].isEmpty ? "string" : "integer"
             }
         let range = row[3].isEmpty ? nil : "\(row[3])-\(row[4])"
         var (value, values) = (row[1], row[5].isEmpty ? nil : row[5])
-        if row[0] == "time_zone" { values = Self.timeZones }
+        if row[0] == "time_zone" { values = timeZones }
         if row[0] == "binlog_format" { (value, values) = ("OFF", row[5] + ",OFF") }
         return parameter(
             row[0], value: value, type: type, allowed: type == "boolean" ? "0,1" : values ?? range,

@@ -116,6 +116,10 @@ struct EventKind: Sendable {
         "The master password cannot be changed until the master user can log in. In SQL, unlock the account and set "
             + "its password to the old or the new value.")
 
+    static let passwordReused = EventKind(
+        "0354", "failure",
+        "The master password was not changed, because the password history policy forbids the new one.")
+
     /// AWS has no dedicated event for this.
     static let reseeding = EventKind(
         "0180", "notification",

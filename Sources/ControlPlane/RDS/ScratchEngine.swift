@@ -14,6 +14,7 @@ struct ScratchEngine {
 
     /// Blocks until the engine has answered and exited.
     func parameterCatalog() throws -> ParameterCatalogRecord {
+        if offer.isMySQL { return try MySQLOptions.catalog(of: offer) }
         let account = getuid() == 0 ? try EngineAccount(named: offer.kind.standardAccount, for: offer.kind) : nil
         let base = try makeBase(for: account)
         defer { try? FileManager.default.removeItem(atPath: base) }

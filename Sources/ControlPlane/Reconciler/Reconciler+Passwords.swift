@@ -16,12 +16,12 @@ extension Reconciler {
         try await changePassword(of: cluster, members, found, .credentialsReset)
     }
 
-    /// Gives up a change of password on a cluster that has become a secondary, and no longer accepts writes.
-    func dropPassword(of cluster: ClusterRecord) async throws {
+    /// Gives up a change of password that cannot succeed, as on a cluster that has become a secondary.
+    func dropPassword(of cluster: ClusterRecord, _ event: EventKind? = nil) async throws {
         try await keeper.update { state in
             if let secret = cluster.masterSecret { state.secrets[secret]?.pending = nil }
         }
-        try await settle(cluster, .available, nil) { $0.password = nil }
+        try await settle(cluster, .available, event) { $0.password = nil }
     }
 
     /// Starts a scheduled master password rotation. No request caused it, so the cluster stays available.
@@ -44,6 +44,7 @@ extension Reconciler {
             return try await plane.ensureInstance(spec(writer, cluster, isRunning: true))
         }
         do { try await givePassword(of: cluster, session) } catch {
+            if EngineSession.isReuse(error) { return try await dropPassword(of: cluster, .passwordReused) }
             if EngineSession.isRefusal(error) { try await noteTrouble(.passwordChangeWaits, of: cluster) }
             throw error
         }

@@ -41,6 +41,7 @@ struct MariaAccounts {
         FLUSH PRIVILEGES;
         CREATE OR REPLACE USER '\(administrator)'@'%' IDENTIFIED VIA mysql_native_password USING '\(hash)';
         \(mariaGrants)
+        \(logGrants)
         CREATE OR REPLACE USER '\(Self.watcher)'@'localhost' IDENTIFIED VIA mysql_native_password USING '\(hash)';
 
         """
@@ -75,6 +76,12 @@ struct MariaAccounts {
         MariaTimeZones.tables.map { "GRANT INSERT, DELETE ON mysql.\($0) TO '\(administrator)'@'%';" }
     }
 
+    /// Lets the administrator truncate the log tables. Only for a new database: this fails once a table is dropped.
+    private var logGrants: String {
+        ["general_log", "slow_log"].map { "GRANT DROP ON mysql.\($0) TO '\(administrator)'@'%';" }
+            .joined(separator: "\n")
+    }
+
     /// MySQL: granted on every database, partially revoked on `mysql`. The variables that durability depends on require
     /// SUPER, SYSTEM_VARIABLES_ADMIN or SESSION_VARIABLES_ADMIN, which are not here; FILE, SHUTDOWN, SET_USER_ID and
     /// BINLOG_ADMIN are withheld as for MariaDB.
@@ -104,7 +111,11 @@ struct MariaAccounts {
                 "ALTER USER \(account) IDENTIFIED \(proof) ACCOUNT UNLOCK;",
             ]
         }
-        return (accounts + (flavour == .mariadb ? [mariaGrants] : []) + ["SHUTDOWN;\n"]).joined(separator: "\n")
+        // Under a reuse policy, MySQL would refuse the password that an account already has.
+        let forgetting =
+            "DELETE FROM mysql.password_history WHERE User IN ('\(administrator)', '\(Self.watcher)');"
+        let statements = flavour == .mariadb ? accounts + [mariaGrants] : [forgetting] + accounts
+        return (statements + ["SHUTDOWN;\n"]).joined(separator: "\n")
     }
 
     /// MySQL's hash of a password takes thousands of rounds, and the server computes it. The plaintext is therefore in
@@ -116,7 +127,9 @@ struct MariaAccounts {
             GRANT \(Self.mysqlPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
             GRANT \(Self.mysqlDynamicPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
             REVOKE \(Self.mysqlRevoked.joined(separator: ", ")) ON mysql.* FROM '\(administrator)'@'%';
-            CREATE USER '\(Self.watcher)'@'localhost' IDENTIFIED WITH caching_sha2_password BY \(text);
+            \(logGrants)
+            CREATE USER '\(Self.watcher)'@'localhost' IDENTIFIED WITH caching_sha2_password BY \(text) \
+            PASSWORD EXPIRE NEVER PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY;
             DROP USER 'root'@'localhost';
 
             """

@@ -79,6 +79,9 @@ package struct MariaConfiguration: Sendable {
                 "files outside the volume are off limits, and a packaged server would require its own directory"
         ),
         Setting(
+            name: "innodb_log_checksums", value: "1",
+            reason: "a copy that recovers with checksums on would take a log without them for empty"),
+        Setting(
             name: "loose_mysqlx", value: "0",
             reason: "the X protocol uses its own port and address, which no endpoint serves"),
         Setting(
@@ -275,7 +278,7 @@ package struct MariaConfiguration: Sendable {
         "innodb_flush_method": ["fsync", "o_direct", "o_dsync"],
         "innodb_log_file_buffering": ["0", "1", "on", "off"], "innodb_log_file_mmap": ["0", "off"],
         "symbolic_links": ["0", "off"], "persisted_globals_load": ["0", "off"], "mysqlx": ["0", "off"],
-        "partial_revokes": ["1", "on"], "aria_group_commit": ["none"],
+        "partial_revokes": ["1", "on"], "innodb_log_checksums": ["1", "on"], "aria_group_commit": ["none"],
         "innodb_dedicated_server": ["0", "off"], "myisam_use_mmap": ["0", "off"], "bind_address": ["127.0.0.1"],
         "innodb_flush_log_at_trx_commit": ["1", "3"], "sync_binlog": ["1"],
         "rocksdb_flush_log_at_trx_commit": ["1"], "rocksdb_write_disable_wal": ["0", "off"],

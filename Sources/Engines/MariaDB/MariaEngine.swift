@@ -155,6 +155,8 @@ package struct MariaEngine: EngineAdapter {
         ["--defaults-file=\(optionFile)"] + configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") }
             + ["--skip-log-bin", "--datadir=\(data)", "--tmpdir=\(temporaryDirectory)"]
             + (baseDirectory.map { ["--basedir=\($0)"] } ?? []) + ["--initialize-insecure", "--init-file=\(accounts)"]
+            // With 2, it would report success without having written its pages.
+            + ["--innodb-fast-shutdown=1"]
     }
 
     /// The binlog decides the outcome of transactions left prepared in the volume, but the install program ignores it.
@@ -331,6 +333,7 @@ package struct MariaEngine: EngineAdapter {
     }
 
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
+        guard !isMySQL else { throw EngineError("this is not supported with MySQL", remedy: "use MariaDB") }
         guard let replication = settings.replication else {
             throw EngineError("the instance in \(settings.directory) has no cluster", remedy: "restart the region")
         }

@@ -38,6 +38,13 @@ def is_replicated(region, table):
 
 def test_a_reader_follows(region):
     assert is_replicated(region, "first")
+
+
+def test_the_log_tables_can_be_emptied(region):
+    with region.connect() as connection:
+        connection.execute("TRUNCATE mysql.general_log")
+        connection.execute("TRUNCATE mysql.slow_log")
+    assert is_replicated(region, "after_logs")
     with region.connect() as connection:
         assert connection.value("SELECT COUNT(*) FROM mysql.borealis_heartbeat WHERE id <= 2") == "2", "the writer's start is committed"
         lasting = connection.execute("SELECT User FROM mysql.global_priv WHERE JSON_VALUE(Priv, '$.password_lifetime') = 0")

@@ -4,11 +4,13 @@
 The directory must be one that any account may enter: as root, engines run as `mysql`.
 """
 
+import json
 import os
+import urllib.parse
 
 import pytest
 
-from harness.region import kill
+from harness.region import free_port, kill, until
 from maria_bank import ACCOUNTS, OPENING, SCHEMA, Bank, beside, check_tables
 from maria_steps import checksums, crash_detach_and_restart
 from maria_wire import Connection, ServerError
@@ -55,6 +57,7 @@ def test_settings_that_durability_depends_on(region):
         assert not found["version"].endswith("MariaDB"), found["version"]
     assert found["innodb_use_native_aio"] == "OFF" and found["innodb_flush_method"] == "fsync"
     assert found["innodb_flush_log_at_trx_commit"] == "1" and found["log_bin"] == "OFF"
+    assert found["innodb_log_checksums"] == "ON"
     assert found["innodb_doublewrite"] == "OFF" and found["persisted_globals_load"] == "OFF"
     assert found["datadir"].startswith(str(region.directory / "instances/demo-1/volume"))
     assert "mysqlx_port" not in found
@@ -89,6 +92,51 @@ def test_a_point_in_time_can_be_opened(region):
 def test_readers_are_refused(region):
     result = region.command("instance", "add", "--cluster", "demo", check=False)
     assert result.returncode != 0 and "MySQL, for which readers are not supported" in result.stderr, result.stderr
+
+
+def test_the_administrator_can_empty_the_log_tables(region):
+    with region.connect() as connection:
+        connection.execute("TRUNCATE mysql.general_log")
+        connection.execute("TRUNCATE mysql.slow_log")
+
+
+def test_a_password_reuse_policy_does_not_prevent_a_clone(make_maria):
+    region = make_maria(arguments=["--mariadb-bin", BINARIES])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("ALTER USER admin PASSWORD HISTORY 3")
+        connection.execute(f"ALTER USER admin IDENTIFIED BY '{urllib.parse.urlsplit(region.url).password}'")
+    with Connection(json.loads(region.command("clone", "twin", "--cluster", "demo", "--json").stdout)["url"]) as twin:
+        assert twin.value("SELECT Password_reuse_history FROM mysql.user WHERE User = 'admin'") == "3"
+
+
+def test_a_parameter_group_configures_the_server(make_maria):
+    region = make_maria(arguments=["--mariadb-bin", BINARIES, "--api-port", free_port()])
+    region.up("--no-demo")
+    rds, engine = region.aws(), {"Engine": "aurora-mysql"}
+    [offer] = rds.describe_db_engine_versions(**engine)["DBEngineVersions"]
+    group = {"DBClusterParameterGroupName": "own"}
+    rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily=offer["DBParameterGroupFamily"], Description="d")
+    wanted = {"long_query_time": "0.500000", "time_zone": "+02:00", "wait_timeout": "77", "sql_mode": "ANSI_QUOTES",
+              "innodb_fast_shutdown": "2", "password_history": "3"}
+    rds.modify_db_cluster_parameter_group(**group, Parameters=[
+        {"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"} for name, value in wanted.items()])
+    rds.create_db_cluster(
+        DBClusterIdentifier="c", MasterUsername="app", MasterUserPassword="password-1", Port=free_port(), **engine, **group)
+    rds.create_db_instance(DBInstanceIdentifier="c-1", DBClusterIdentifier="c", DBInstanceClass="db.t4g.medium", **engine)
+    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="c-1", WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
+    with Connection(region.cluster()["writer"]["url"]) as connection:
+        assert wanted.items() <= variables(connection).items()
+
+    def is_available():
+        return rds.describe_db_clusters()["DBClusters"][0]["Status"] == "available"
+    for password in ("password-2", "password-3", "password-2"):
+        rds.modify_db_cluster(DBClusterIdentifier="c", MasterUserPassword=password, ApplyImmediately=True)
+        until("the change is over", is_available, 60)
+    assert "password history policy" in str(rds.describe_events()["Events"])
+    url = region.cluster()["writer"]["url"]
+    assert "password-3" in url
+    Connection(url).close()
 
 
 def test_the_other_server_is_refused(region, make_maria):
