@@ -31,11 +31,13 @@ package struct ControlService: Sendable {
     ///   - insights: the Performance Insights file; nil keeps the data in memory
     ///   - exportedLogs: likewise for CloudWatch Logs
     ///   - peers: the file of known regions
+    ///   - machines: the addresses of the region's machines, if it has several
     package init(
         store: any StateStore, plane: any DataPlane, offers: [EngineOffer], keyFile: AccessKeyFile,
         authority: CertificateFacts, authorityFile: String, topics: TopicFile, instances: String, audit: AuditTrail,
         metrics: MetricStore, streams: StreamStore, insights: String? = nil, exportedLogs: String? = nil, peers: String,
-        host: String, port: Int, network: NetworkPlace? = nil, crash: CrashPoint, logger: Logger
+        host: String, port: Int, network: NetworkPlace? = nil, machines: [String]? = nil, crash: CrashPoint,
+        logger: Logger
     ) async throws {
         let keys = keyFile.current
         let account = Account(id: keys.account, region: keys.region)
@@ -58,7 +60,7 @@ package struct ControlService: Sendable {
         watch = MetricWatch(keeper: keeper, plane: plane, offers: offers, store: metrics, load: load, logger: logger)
         let regions = try RegionLink(
             keeper: keeper, plane: plane, account: account, path: peers,
-            endpoint: url, authorityFile: authorityFile, logger: logger)
+            endpoint: url, authorityFile: authorityFile, machines: machines, logger: logger)
         members = GlobalReconciler(
             keeper: keeper, plane: plane, link: regions, account: account, crash: crash, logger: logger)
         activity = ActivityDelivery(keeper: keeper, plane: plane, store: streams, account: account, logger: logger)

@@ -108,20 +108,37 @@ def test_the_state_store_cannot_be_changed(etcd_api):
     assert "already running" in error.value.line
 
 
-def second(etcd_api, directory):
+def second(etcd_api, directory, **changes):
     """Runs a second control plane for the same region, as another machine would."""
     region = etcd_api.region.directory
     settings = json.loads((region / "run/control.json").read_text())
     keys = pathlib.Path(directory) / "access.json"
     keys.write_text((region / "keys/access.json").read_text())
     settings |= {
-        "port": free_port(), "lock": f"{directory}/lock", "failureFile": f"{directory}/error", "accessKeys": str(keys)}
+        "port": free_port(), "lock": f"{directory}/lock", "failureFile": f"{directory}/error", "accessKeys": str(keys),
+        **changes}
     path = pathlib.Path(directory) / "control.json"
     path.write_text(json.dumps(settings))
     process = subprocess.Popen(
         [BOREALIS, "control", "--config", str(path)], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
         stderr=open(f"{directory}/log", "wb"))
     return process, settings["port"], pathlib.Path(directory) / "log"
+
+
+@pytest.mark.long
+def test_the_control_plane_of_a_successor_displaces_a_running_leader(etcd_api, tmp_path):
+    etcd_api.wait_answers()
+    first = etcd_api.region.process("control")
+    process, port, _ = second(etcd_api, tmp_path, term=2)
+    try:
+        until("the former leader exits", lambda: etcd_api.region.process("control") != first, 60)
+        log = etcd_api.region.directory / "logs/control.log"
+        until("it stands by", lambda: "term 2 at" in log.read_text(), 60)
+        etcd_api.client("rds", endpoint_url=f"http://127.0.0.1:{port}").describe_db_clusters()
+    finally:
+        process.terminate()
+        process.wait(30)
+    etcd_api.wait_answers()
 
 
 def test_one_leads_and_the_other_takes_over(etcd, etcd_api):

@@ -24,6 +24,15 @@ import Testing
         #expect(record.followers(of: Self.here) == ["10.0.0.7"])
     }
 
+    @Test func `all machines of a follower may replicate, unless it is behind NAT`() async throws {
+        var record = try await global(Self.there)
+        record.members[1].machines = ["10.0.0.7", "10.0.0.8", "all"]
+        record.members[1].address = "10.0.0.7"
+        #expect(record.followers(of: Self.here) == ["10.0.0.7", "10.0.0.8"])
+        record.members[1].address = "192.0.2.1"
+        #expect(record.followers(of: Self.here) == ["192.0.2.1"])
+    }
+
     private func startReconciler(_ fixture: ServiceFixture, _ plane: ScriptedPlane) throws -> Task<Void, Never> {
         let link = try RegionLink(
             keeper: fixture.keeper, plane: plane, account: Account(), path: "/none/regions", endpoint: nil,

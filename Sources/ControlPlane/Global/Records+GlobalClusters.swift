@@ -32,8 +32,17 @@ package struct GlobalClusterRecord: StateRecord {
         package var cluster: String
         /// The source address of the region's requests, as seen by the primary's region; nil until one arrives.
         package var address: String?
+        /// The addresses that the region reports for its machines, if it has several. Any may run the member's writer.
+        package var machines: [String]?
         /// Whether the member is replicating.
         package var isConnected = false
+
+        /// Where it replicates from. Behind NAT, the reported addresses may be those of other machines here.
+        fileprivate var addresses: [String] {
+            guard let address else { return [] }
+            guard let machines, machines.contains(address) else { return [address] }
+            return machines
+        }
     }
 
     /// A change of the primary cluster, from when it is asked for until the new one takes writes.
@@ -85,7 +94,7 @@ package struct GlobalClusterRecord: StateRecord {
     /// The IPv4 addresses of the other regions' members, ascending. They go into `pg_hba.conf`, and the record may come
     /// from another region.
     package func followers(of region: String) -> [String] {
-        members.filter { $0.region != region }.compactMap(\.address)
+        members.filter { $0.region != region }.flatMap(\.addresses)
             .filter { text in AddressRange(text).map { $0.isIPv4 && $0.address(at: 0) == text } == true }.sorted()
     }
 

@@ -30,6 +30,7 @@ package actor RegionLink {
     private let known: KnownRegionsFile
     private let endpoint: String?
     private let authorityFile: String
+    private let machines: [String]?
     private let logger: Logger
     /// Regions with a request in flight, and the error of each region whose last request failed.
     private var asked: Set<String> = []
@@ -45,10 +46,10 @@ package actor RegionLink {
     ///   - path: the file of known regions
     ///   - endpoint: the network URL of this region's AWS API; nil if other machines cannot reach it
     ///   - authorityFile: the CA certificate that verifies the API's certificate, in PEM
+    ///   - machines: as in `RegionMessage`
     package init(
         keeper: StateKeeper, plane: any DataPlane, account: Account, path: String, endpoint: String?,
-        authorityFile: String,
-        logger: Logger
+        authorityFile: String, machines: [String]? = nil, logger: Logger
     ) throws {
         self.keeper = keeper
         self.plane = plane
@@ -57,6 +58,7 @@ package actor RegionLink {
         known = try KnownRegionsFile(regions: path)
         self.endpoint = endpoint
         self.authorityFile = authorityFile
+        self.machines = machines
         self.logger = logger
     }
 
@@ -135,7 +137,7 @@ package actor RegionLink {
         }
         let message = RegionMessage(
             region: region, endpoint: endpoint,
-            authority: try String(contentsOfFile: authorityFile, encoding: .utf8),
+            authority: try String(contentsOfFile: authorityFile, encoding: .utf8), machines: machines,
             globalClusters: Array(keeper.state.globalClusters.values), progress: progress, question: question)
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(Array(peer.authority.utf8)))
@@ -192,7 +194,7 @@ package actor RegionLink {
         let region = region
         let refusal = try await keeper.update { state -> GlobalRefusal? in
             state.learn(message.globalClusters)
-            state.note(peer.region, at: address, message.progress, deciding: region)
+            state.note(message, from: address, deciding: region)
             guard let question = message.question, let global = state.globalClusters[question.global] else {
                 return nil
             }
@@ -264,15 +266,14 @@ package actor RegionLink {
 
 extension DesiredState {
     /// Records a peer's address and replication status in the global clusters whose primary is in `region`.
-    fileprivate mutating func note(
-        _ peer: String, at address: String, _ progress: [String: RegionMessage.Progress], deciding region: String
-    ) {
+    fileprivate mutating func note(_ message: RegionMessage, from address: String, deciding region: String) {
         for var global in globalClusters.values where global.primary == region && !global.isDeleted {
-            guard let index = global.members.firstIndex(where: { $0.region == peer }) else { continue }
+            guard let index = global.members.firstIndex(where: { $0.region == message.region }) else { continue }
             let before = global
             global.members[index].address = address
+            global.members[index].machines = message.machines
             global.members[index].isConnected =
-                progress[global.id].map { global.isCurrent(lossTerm: $0.lossTerm) && $0.lagMilliseconds != nil }
+                message.progress[global.id].map { global.isCurrent(lossTerm: $0.lossTerm) && $0.lagMilliseconds != nil }
                 ?? false
             guard global != before else { continue }
             global.revision += 1

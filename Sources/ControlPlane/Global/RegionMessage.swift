@@ -28,6 +28,8 @@ struct RegionMessage: Codable, Sendable {
     /// As in `KnownRegions.Peer`.
     var endpoint: String
     var authority: String
+    /// The addresses of the region's machines; nil if it has only one.
+    var machines: [String]?
     var globalClusters: [GlobalClusterRecord]
     /// By global cluster.
     var progress: [String: Progress]

@@ -10,7 +10,7 @@ internal import Synchronization
 /// the leader renews. The key's revision is a fencing token: every commit compares it, so a deposed leader can change
 /// nothing, even before it notices.
 ///
-///     PREFIX/leader            the leader's name; deleted when its lease ends
+///     PREFIX/leader            the leader's term and name; deleted when its lease ends
 ///     PREFIX/owner             identifies the region; every commit that writes a key writes it again
 ///     PREFIX/doc/KIND/ID       a document
 ///     PREFIX/batch/N           changes of a commit that is too large for one etcd transaction
@@ -61,13 +61,16 @@ package final class EtcdStateStore: StateStore {
     /// - Parameters:
     ///   - name: identifies this control plane across restarts. The caller ensures that no other process uses it, so a
     ///     restarted leader can take over immediately.
+    ///   - term: the term of its region's supervisor. It displaces a leader with a lower one, whose machine may be cut
+    ///     off from the region but not from etcd.
     ///   - keys: identify the region
     /// - Throws: if the state is another region's
     package static func lead(
-        _ address: EtcdAddress, _ security: EtcdSecurity, name: String, keys: AccessKeys, logger: Logger
+        _ address: EtcdAddress, _ security: EtcdSecurity, name: String, term: Int, keys: AccessKeys, logger: Logger
     ) async throws -> EtcdStateStore {
         let client = EtcdClient(servers: address.servers, tls: address.isSecure ? try security.tls() : nil)
         let (key, ownerKey, owner) = ("\(address.prefix)leader", "\(address.prefix)owner", Data(keys.fingerprint.utf8))
+        let claim = "term \(term) at \(name)"
         var isPatient = false
         while true {
             let found = try await client.get(ownerKey)
@@ -78,12 +81,14 @@ package final class EtcdStateStore: StateStore {
                         + "if the other region is gone, delete those keys")
             }
             let holder = try await client.get(key)
-            if holder == nil || holder?.value == Data(name.utf8) {
+            let other = String(decoding: holder?.value ?? Data(), as: UTF8.self)
+            let otherTerm = other.prefixMatch(of: /term ([0-9]+) at/).flatMap { Int($0.1) } ?? term
+            if holder == nil || other == claim || otherTerm < term {
                 let lease = try await client.grantLease(seconds: leaseSeconds)
                 let condition = holder.map { EtcdClient.Condition.revision(key, $0.modRevision) } ?? .absent(key)
                 if let token = try await client.commit(
                     if: [condition, found == nil ? .absent(ownerKey) : .value(ownerKey, owner)],
-                    [.put(ownerKey, owner), .put(key, Data(name.utf8), lease: lease)])
+                    [.put(ownerKey, owner), .put(key, Data(claim.utf8), lease: lease)])
                 {
                     return EtcdStateStore(
                         client: client, prefix: address.prefix, owner: owner, lease: lease, token: token)
@@ -91,7 +96,6 @@ package final class EtcdStateStore: StateStore {
                 try await client.revokeLease(lease)
             } else if !isPatient {
                 isPatient = true
-                let other = String(decoding: holder?.value ?? Data(), as: UTF8.self)
                 logger.notice("another control plane is the leader; waiting", metadata: ["leader": "\(other)"])
             }
             try await Task.sleep(for: electionPause)

@@ -53,12 +53,16 @@ package struct ControlConfiguration: Codable, Sendable {
     package var port: Int
     /// Nil if other machines cannot reach the API.
     package var network: Network?
+    /// The addresses of the region's machines; nil if it has only one.
+    package var machines: [String]?
     package var engines: [Engine]
     /// The supervisor's admin socket.
     package var regionSocket: String
     /// The desired state: a SQLite file, or the address of an etcd.
     package var store: String
     package var storeFiles: StoreFiles?
+    /// The number of the supervisor's `Term`.
+    package var term: Int?
     /// The access keys, for this process and for `borealis env`.
     package var accessKeys: String
     /// The regions that this one knows.

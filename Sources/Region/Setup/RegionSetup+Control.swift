@@ -38,11 +38,13 @@ extension RegionSetup {
         let port = try apiPort()
         let configuration = ControlConfiguration(
             region: try name, host: RegionDefaults.host, port: port, network: try apiNetwork(port: port),
+            machines: machineHosts,
             engines: engines.sorted { $0.key.rawValue < $1.key.rawValue }.flatMap { kind, installation in
                 installation.versions.map { ControlConfiguration.Engine(kind: kind, binaries: $0.binaries) }
             },
             regionSocket: directory.regionSocket, store: try store(), storeFiles: try storeFiles(),
-            accessKeys: directory.accessKeys, peers: directory.peers, topics: directory.topics,
+            term: try metadata.knowledge().term, accessKeys: directory.accessKeys, peers: directory.peers,
+            topics: directory.topics,
             instances: "\(directory.path)/instances", auditedCalls: try auditedCalls(),
             authority: ControlConfiguration.Authority(
                 thumbprint: try authority.thumbprint(), validFrom: Int64(authority.validFrom.timeIntervalSince1970),

@@ -65,7 +65,7 @@ struct ControlRole: ParsableCommand {
                     insights: configuration.insights, exportedLogs: configuration.exportedLogs,
                     peers: configuration.peers,
                     host: configuration.host,
-                    port: configuration.port, network: network,
+                    port: configuration.port, network: network, machines: configuration.machines,
                     crash: CrashPoint(environment: ProcessInfo.processInfo.environment), logger: log)
                 try Self.forgetUsers(configuration)
                 try await service.run { log.info("the API is listening", metadata: ["endpoint": "\(keys.endpoint)"]) }
@@ -97,7 +97,8 @@ struct ControlRole: ParsableCommand {
         let name = "\(ProcessInfo.processInfo.hostName):\(configuration.lock)"
         let files = configuration.storeFiles
         let security = EtcdSecurity(authority: files?.authority, certificate: files?.certificate, key: files?.key)
-        let store = try await EtcdStateStore.lead(address, security, name: name, keys: keys, logger: logger)
+        let store = try await EtcdStateStore.lead(
+            address, security, name: name, term: configuration.term ?? 0, keys: keys, logger: logger)
         leadership.begin(store)
         Task {
             await store.keepLeading()
