@@ -35,6 +35,9 @@ extension Backups {
                 days: cluster.backupDays,
                 reason: known.running > 0
                     ? "a backup is under way, \(known.sentBytes >> 20) MB so far" : known.trouble)
+            if cluster.state != .available, cluster.backupDays > 0, report.reason == nil {
+                report.reason = "backups start once an instance has filled its volume"
+            }
             report.apiName = record.apiName
             report.backtrackFrom = try earliestBacktrack(of: record).map { Double($0) / 1_000_000 }
             return report

@@ -358,10 +358,21 @@ extension Supervisor {
     /// A short description of a replacement's progress.
     private func progress(of new: NodeRecord, replacing old: NodeID) -> String {
         let waiting = (try? pending(new.id, instances())) ?? []
-        let trouble = replacementTrouble.withLock { $0 }.map { "; \($0)" } ?? ""
+        let trouble = replacementTrouble.withLock { $0 }.map { "; \(missingQuorum(besides: old) ?? $0)" } ?? ""
         guard !waiting.isEmpty else { return "\(new.id) is replacing \(old)\(trouble)" }
         let more = waiting.count > 4 ? " and \(waiting.count - 4) more" : ""
         return
             "\(new.id) is replacing \(old): waiting for \(waiting.prefix(4).joined(separator: ", "))\(more)\(trouble)"
+    }
+
+    /// What to do if so many other members are down that no replacement can proceed.
+    private func missingQuorum(besides old: NodeID) -> String? {
+        guard let nodes = try? status().nodes, let members = try? setup.metadata.nodes().filter({ $0.state == .member })
+        else { return nil }
+        let down = members.map { "\($0.id)" }.filter { id in !nodes.contains { $0.id == id && $0.state == .up } }
+        let isEmpty = nodes.contains { $0.id == "\(old)" && $0.state == .up && $0.detail?.segments.isEmpty != false }
+        guard members.count - down.count - (isEmpty ? 1 : 0) < Membership.writeQuorum else { return nil }
+        let others = down.filter { $0 != "\(old)" }.joined(separator: " or ")
+        return others.isEmpty ? nil : "there is no write quorum: start \(others), on an empty machine if need be"
     }
 }
