@@ -146,7 +146,31 @@ import VolumeModel
             #expect(try metadata.fallBack("c"))
             #expect(try cluster().volume == VolumeID(1) && cluster().state == .cloned)
             #expect(try metadata.removedVolumes() == [VolumeID(2)])
+            #expect(try metadata.backupSources().map(\.volume) == [VolumeID(1)])
+            try metadata.setState(.available, cluster: "c")
             #expect(try metadata.formerVolumes().isEmpty && metadata.fallbacks().isEmpty)
+        }
+    }
+
+    @Test func `falling back does not revive the upgrade that led to the volume`() throws {
+        try withCluster { metadata, cluster in
+            var upgrade = exchange(try cluster(), with: 2)
+            let record = #"{"id": "u", "from": 15, "to": 16, "volume": "\#(VolumeID(2))"}"#
+            upgrade.upgrade = try JSONDecoder().decode(UpgradeRecord.self, from: Data(record.utf8))
+            #expect(try metadata.setPaused(true, cluster: "c") && metadata.exchange(upgrade))
+            try metadata.setState(.available, cluster: "c")
+            #expect(try cluster().upgrade != nil)
+            try metadata.beginAnew(cluster(), on: Self.volume(3), former: .fallback)
+            #expect(try metadata.fallBack("c") && cluster().upgrade == nil)
+        }
+    }
+
+    @Test func `the backups of a cluster that is removed just after falling back expire`() throws {
+        try withCluster { metadata, cluster in
+            try metadata.beginAnew(cluster(), on: Self.volume(2), former: .fallback)
+            #expect(try metadata.fallBack("c"))
+            try metadata.removeCluster("c", keepingBackups: 0)
+            #expect(try metadata.formerVolumes().map(\.backupDays) == [0])
         }
     }
 

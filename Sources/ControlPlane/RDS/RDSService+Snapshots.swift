@@ -36,7 +36,7 @@ extension RDSService {
                 throw invalidCluster("The DB cluster \(cluster.id) is still copying its primary cluster.")
             }
             throw invalidCluster(
-                "The DB cluster \(cluster.id) has no data until its first DB instance starts: "
+                "The DB cluster \(cluster.id) cannot be saved until a DB instance has started: "
                     + "create one, or do without the snapshot.")
         }
     }

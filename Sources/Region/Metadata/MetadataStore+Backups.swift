@@ -23,8 +23,10 @@ extension MetadataStore {
 
     /// The volumes that can be backed up, each as the record that its cluster has or had on it.
     package func backupSources() throws -> [ClusterRecord] {
+        // A cluster is on a former volume between `fallBack` and its writer's start.
+        let former = Set(try formerVolumes().map(\.id))
         let current = try clusters().compactMap { cluster -> ClusterRecord? in
-            try cluster.state == .available ? cluster : beforeExchange(cluster)
+            try cluster.state == .available || former.contains(cluster.volume) ? cluster : beforeExchange(cluster)
         }
         return try current + unsavedVolumes() + fallbacks()
     }
@@ -35,7 +37,8 @@ extension MetadataStore {
         try db.execute(
             sql: """
                 INSERT OR REPLACE INTO formerVolume (id, backupDays, keptUntil)
-                SELECT volume, ?, ? FROM cluster WHERE id = ? AND state = 'available'
+                SELECT volume, ?, ? FROM cluster
+                WHERE id = ? AND (state = 'available' OR volume IN (SELECT id FROM formerVolume))
                 """, arguments: [days, Int64(end.microseconds), cluster])
     }
 

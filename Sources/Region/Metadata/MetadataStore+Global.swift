@@ -44,7 +44,8 @@ extension MetadataStore {
     package func fallbacks() throws -> [ClusterRecord] { try formerCopies(ownedBy: "fallbackOf") }
 
     /// Abandons a cluster's reseed, and returns it to its former copy. That may predate the master password, so the
-    /// writer adopts it like a clone.
+    /// writer adopts it like a clone. An upgrade that once led to this volume is forgotten, or it would be
+    /// taken for unfinished.
     ///
     /// - Returns: false if it has none
     package func fallBack(_ cluster: String) throws -> Bool {
@@ -57,8 +58,7 @@ extension MetadataStore {
             try db.execute(
                 sql: """
                     UPDATE volume SET isRemoved = 0, fallbackOf = NULL WHERE id = :former;
-                    DELETE FROM formerVolume WHERE id = :former;
-                    UPDATE cluster SET volume = :former, state = 'cloned' WHERE id = :cluster
+                    UPDATE cluster SET volume = :former, state = 'cloned', upgrade = NULL WHERE id = :cluster
                     """, arguments: ["former": former, "cluster": cluster])
             return true
         }

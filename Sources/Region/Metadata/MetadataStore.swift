@@ -259,7 +259,12 @@ package final class MetadataStore: Sendable {
             try db.execute(
                 sql: "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
                 arguments: [state.rawValue, Int64(Date().microseconds), cluster])
-            if state == .available { try Self.dropFallback(of: cluster, db) }
+            guard state == .available else { return }
+            try Self.dropFallback(of: cluster, db)
+            // After `fallBack`, the volume's backups are the cluster's own again.
+            try db.execute(
+                sql: "DELETE FROM formerVolume WHERE id = (SELECT volume FROM cluster WHERE id = ?)",
+                arguments: [cluster])
         }
     }
 
