@@ -101,6 +101,20 @@ def test_warnings_and_counts_of_the_previous_statement(maria):
     assert maria.no_pins()
 
 
+def test_a_prepared_statement_does_not_keep_another_clients_types(maria):
+    """MySQL would convert the string to a number, which equals every name."""
+    def matches(value, text="SELECT name FROM (SELECT 'alice' AS name) AS names WHERE name = ?", first="DO 0"):
+        with mysql.connector.connect(**maria.dsn(), use_pure=True, ssl_disabled=True, autocommit=True) as c:
+            c.cursor().execute(first)
+            cursor = c.cursor(prepared=True)
+            cursor.execute(text, () if value is None else (value,))
+            return cursor.fetchall()
+    for _ in range(5):
+        assert matches(42) == matches("nobody") == []
+        assert matches(None, "SELECT @x", "SET @x = 1") == [(1,)]
+        assert matches(None, "SELECT @x", "SET @x = 'abc'") == [("abc",)]
+
+
 @pytest.mark.parametrize("pure", [True, False])
 def test_mysql_connector(maria, pure):
     if not pure and not mysql.connector.HAVE_CEXT:

@@ -89,6 +89,7 @@ import Testing
         ("BINLOG 'AAAA'", .processState), ("SET RESOURCE GROUP batch", .processState),
         ("SET SESSION AUTHORIZATION bob", .processState), ("PREPARE s FROM 'CALL p()'", .processState),
         ("PREPARE s FROM 'SET TRANSACTION READ ONLY'", .processState),
+        ("SELECT /*+ SET_VAR(TimeStamp=1) */ NOW()", .processState),
         ("EXECUTE IMMEDIATE '/*!80000 SET NAMES latin1 */'", .processState),
     ])
     func `statements that pin the session are detected`(text: String, pins: PinReasons) {

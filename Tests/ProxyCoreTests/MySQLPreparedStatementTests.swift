@@ -22,6 +22,29 @@ import Testing
         #expect(relay.takeGot() == MySQLReply.packets(start + [more, MySQLReply.ok()]))
     }
 
+    /// - Parameter type: of the second execution's parameter. The first has 8, a number.
+    @Test(arguments: [
+        (false, "SELECT ?", 254, true), (false, "SELECT ?", 8, false), (false, "SELECT ?, @x", 8, true),
+        (true, "SELECT ?, @x", 254, false),
+    ])
+    func `MySQL prepares a statement again rather than reuse its types`(
+        isMariaDB: Bool, text: String, type: UInt8, isPreparedAgain: Bool
+    ) throws {
+        let backend = MySQLBackendSession(connectionID: 5, status: .autocommit, tracks: true, isMariaDB: isMariaDB)
+        let relay = MySQLRelay(backend: backend)
+        try relay.say(.prepare, text)
+        try relay.answer(
+            MySQLReply.packets([[0, 9, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], Array("def".utf8), MySQLReply.eof()]))
+        func execute(_ type: UInt8) throws -> UInt8? {
+            _ = relay.takeSent()
+            try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 1, type, 0]) }
+            return relay.takeSent().getInteger(at: MySQLPacket.headerLength)
+        }
+        #expect(try execute(8) == MySQLCommand.execute.rawValue)
+        try relay.answer(MySQLReply.rows([[0, 0, 9]]))
+        #expect(try execute(type) == (isPreparedAgain ? MySQLCommand.closeStatement : .execute).rawValue)
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = MySQLRelay(registry: registry)

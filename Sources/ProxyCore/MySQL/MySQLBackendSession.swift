@@ -64,6 +64,7 @@ public final class MySQLBackendSession {
         var number: UInt32
         var lastUse: UInt64
         var types: ByteBuffer?
+        var isExecuted = false
     }
 
     /// Longest packet that is buffered until complete; rows are streamed.
@@ -228,6 +229,23 @@ public final class MySQLBackendSession {
 
     func setTypes(_ types: ByteBuffer?, of statement: MySQLSharedStatement) {
         prepared[ObjectIdentifier(statement.identity)]?.types = types
+    }
+
+    func noteExecution(of statement: MySQLSharedStatement) {
+        if !isMariaDB { prepared[ObjectIdentifier(statement.identity)]?.isExecuted = true }
+    }
+
+    /// As `close`, if an earlier execution could change the result of the next one.
+    ///
+    /// MySQL keeps the types that it has derived for parameters and user variables. After one client has bound a number,
+    /// it would convert another's string to a number too: dev.mysql.com/doc/refman/8.0/en/prepare.html.
+    ///
+    /// - Parameter types: those of the next execution; nil if it has no parameters, or they are not known yet
+    func closeIfTyped(_ statement: MySQLSharedStatement, otherThan types: ByteBuffer?) -> ByteBuffer? {
+        guard !isMariaDB, let known = prepared[ObjectIdentifier(statement.identity)], known.isExecuted,
+            known.types != types || statement.namesUserVariable
+        else { return nil }
+        return close(statement)
     }
 
     func clearTrack() { report.track = MySQLSessionTrack() }

@@ -424,10 +424,15 @@ extension MySQLClientSession {
     }
 
     /// The backend's number for a statement. If the backend lacks it, starts preparing it and returns nil.
+    ///
+    /// - Parameter types: as for `closeIfTyped`
     private func serverNumber(
-        _ statement: MySQLClientStatement, _ backend: MySQLBackendSession, _ out: inout RelayOutput
+        _ statement: MySQLClientStatement, types: ByteBuffer?, _ backend: MySQLBackendSession, _ out: inout RelayOutput
     ) -> UInt32? {
         if isInUse(statement.shared.identity, besides: statement.id) { statement.shared = statement.shared.copy() }
+        if !longData.contains(statement.id), let closing = backend.closeIfTyped(statement.shared, otherThan: types) {
+            out.append(closing)
+        }
         if let number = backend.number(of: statement.shared) {
             visited = nil
             if backend.isShareToBeChecked, !hasPassingState { out.append(backend.closeOldest(room: 0)) }
@@ -473,9 +478,10 @@ extension MySQLClientSession {
             return .backend(last: effects.flags.contains(.readsDiagnostics))
         }
         if prepareSession(effects, backend, &toBackend) { return .bytes }
-        guard let number = serverNumber(statement, backend, &toBackend) else { return .bytes }
+        guard let number = serverNumber(statement, types: statement.types, backend, &toBackend) else { return .bytes }
         var front = front
         try bindTypes(statement, backend, &front)
+        backend.noteExecution(of: statement.shared)
         setNumber(number, front)
         current.statement = statement
         if !effects.pins.isEmpty || !effects.flags.isEmpty {
@@ -551,7 +557,7 @@ extension MySQLClientSession {
             return nil
         }
         guard let backend else { return .backend(last: false) }
-        guard let number = serverNumber(statement, backend, &toBackend) else { return .bytes }
+        guard let number = serverNumber(statement, types: nil, backend, &toBackend) else { return .bytes }
         setNumber(number, front)
         longData.insert(id)
         send(front, &toBackend)

@@ -59,6 +59,8 @@ public struct MySQLScanner: ScannedText {
     private var inExecutableComment = false
     /// An executable comment has been passed that some servers skip.
     private(set) var hasConditionalComment = false
+    /// An optimizer hint has been passed that mentions `timestamp`.
+    private(set) var hasTimestampHint = false
     /// Where the token last returned begins and ends.
     public private(set) var tokenStart = 0
     public private(set) var index = 0
@@ -168,6 +170,9 @@ public struct MySQLScanner: ScannedText {
             return
         }
         index = endOfComment(from: index, nests: false)
+        if byte(at) == UInt8(ascii: "+"), string(at..<index).lowercased().contains("timestamp") {
+            hasTimestampHint = true
+        }
     }
 
     @inline(__always)

@@ -163,7 +163,9 @@ public enum MySQLText {
     /// A system variable's value, as the server reports it, in a form SET takes: numbers bare, everything else as a
     /// string without characters that would need escapes.
     public static func value(_ reported: String, of name: String) -> String {
-        if reported.isEmpty, name == "character_set_results" { return "NULL" }
+        if reported.isEmpty, ["character_set_results", "innodb_ft_user_stopword_table"].contains(name) {
+            return "NULL"
+        }
         let digits = reported.utf8.drop { $0 == UInt8(ascii: "-") }
         if !digits.isEmpty, digits.allSatisfy({ ($0 >= 0x30 && $0 <= 0x39) || $0 == UInt8(ascii: ".") }) {
             return reported

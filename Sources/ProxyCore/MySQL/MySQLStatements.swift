@@ -22,6 +22,11 @@ public final class MySQLSharedStatement {
     /// The packets of the server's prepare response, replayed with the statement number replaced. Nil until the first
     /// response, or if it is too long to keep.
     var answer: ByteBuffer?
+    /// Whether its text contains a user variable.
+    private(set) lazy var namesUserVariable = text.withUnsafeReadableBytes { bytes in
+        var scanner = MySQLScanner(bytes)
+        return sequence(first: scanner.next()) { $0 == .end ? nil : scanner.next() }.contains(.userVariable)
+    }
 
     init(text: ByteBuffer, database: String?, effects: MySQLEffects) {
         self.text = text
