@@ -15,7 +15,7 @@ import psycopg
 import pytest
 
 from harness.commits import TABLE, Committer
-from harness.region import until
+from harness.region import free_port, until
 from harness.regions import AWAY, HOME, Regions
 
 
@@ -53,6 +53,7 @@ def test_a_secondary_has_the_data_of_the_primary(regions):
         connection.execute("INSERT INTO heard (n) VALUES (0)")
     assert regions.status(AWAY)["writer"]["lagMs"] is not None
     rds = regions.rds[AWAY]
+    assert rds.describe_db_clusters()["DBClusters"][0]["GlobalClusterIdentifier"] == "world"
     with pytest.raises(rds.exceptions.InvalidDBClusterStateFault):
         rds.delete_db_cluster(DBClusterIdentifier="far", SkipFinalSnapshot=True)
     for region, cluster in [(HOME, "demo"), (AWAY, "far")]:
@@ -360,6 +361,16 @@ def test_a_removed_member_without_a_copy_does_not_hide_its_replacement(regions):
     rds.create_db_instance(
         DBInstanceIdentifier="next-1", DBClusterIdentifier="next", Engine=engine, DBInstanceClass="db.t4g.medium")
     until("the replacement is known to replicate", stays_connected, 120, context=regions.context)
+
+
+@pytest.mark.long
+def test_a_secondary_has_the_database_name_of_its_global_cluster(regions):
+    home, away = regions.rds[HOME], regions.rds[AWAY]
+    member = {"Engine": "aurora-postgresql", "GlobalClusterIdentifier": "shops", "Port": free_port()}
+    home.create_global_cluster(GlobalClusterIdentifier="shops", Engine=member["Engine"], DatabaseName="shop")
+    home.create_db_cluster(DBClusterIdentifier="near-shop", MasterUsername="app", MasterUserPassword="password-1", **member)
+    until("the other region knows the primary", lambda: "near-shop" in str(away.describe_global_clusters()), 30)
+    assert away.create_db_cluster(DBClusterIdentifier="far-shop", **member)["DBCluster"]["DatabaseName"] == "shop"
 
 
 @pytest.mark.long

@@ -244,6 +244,7 @@ extension RDSService {
     private func switchOver(_ input: Input) async throws -> AWSValue {
         let global = try named(input)
         let target = try member(input.required("TargetDbClusterIdentifier"), of: global)
+        if target.region == account.region { try await checkKey(of: cluster(target.cluster, in: state)) }
         return try await answer(.switchOver(to: target.region), about: global)
     }
 

@@ -43,7 +43,7 @@ extension RDSService {
         let global = try globalCluster(for: cluster, input)
         if let global, global.primary != nil, global.primary != account.region {
             // A secondary cluster gets its users and data from the primary.
-            cluster.isDatabaseMade = true
+            (cluster.databaseName, cluster.isDatabaseMade) = (global.databaseName, true)
             return try await add(cluster, joining: global)
         }
         cluster.masterUsername = try Self.masterUsername(input, offer.kind)
@@ -350,6 +350,9 @@ extension RDSService {
         let custom = state.endpoints.values.filter { $0.cluster == cluster.id }.sorted { $0.id < $1.id }
         if !custom.isEmpty { fields["CustomEndpoints"] = AWSValue(custom.compactMap(\.host)) }
         if let name = cluster.databaseName { fields["DatabaseName"] = .string(name) }
+        if let global = state.globalCluster(listing: cluster, in: account.region) {
+            fields["GlobalClusterIdentifier"] = .string(global.name)
+        }
         if let group = cluster.cloneGroup { fields["CloneGroupId"] = .string(group) }
         if let lifecycle = cluster.engineLifecycleSupport { fields["EngineLifecycleSupport"] = .string(lifecycle) }
         if let window = cluster.restoreWindow {

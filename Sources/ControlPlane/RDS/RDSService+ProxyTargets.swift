@@ -89,12 +89,13 @@ extension RDSService {
     private func describeTargets(of proxy: ProxyRecord, _ state: DesiredState) -> [AWSValue] {
         guard let cluster = state.cluster(of: proxy) else { return [] }
         let hasUsers = proxy.allowedLogins.contains { state.user(of: $0, secrets, account) != .nobody }
+        let isWritable = !state.isSecondary(cluster, in: account.region)
         let instances = state.targets(of: proxy).map { instance -> AWSValue in
             var fields: [String: AWSValue] = [
                 "RdsResourceId": .string(instance.id), "Type": "RDS_INSTANCE",
                 "Port": .integer(Int64(instance.port ?? cluster.port)),
                 "TargetArn": .string(account.arn(.instance, instance.id)),
-                "Role": .string(state.isWriter(instance, of: cluster) ? "READ_WRITE" : "READ_ONLY"),
+                "Role": .string(isWritable && state.isWriter(instance, of: cluster) ? "READ_WRITE" : "READ_ONLY"),
                 "TargetHealth": Self.health(of: instance, proxy, hasUsers: hasUsers),
             ]
             if let host = instance.host { fields["Endpoint"] = .string(host) }
