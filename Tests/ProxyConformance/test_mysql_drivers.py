@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """MySQL and MariaDB drivers and programs with their default behavior: everything works and nothing pins."""
-import concurrent.futures, struct, subprocess
+import concurrent.futures, io, struct, subprocess
 
 import mysql.connector
 import pymysql
@@ -113,6 +113,18 @@ def test_a_prepared_statement_does_not_keep_another_clients_types(maria):
         assert matches(42) == matches("nobody") == []
         assert matches(None, "SELECT @x", "SET @x = 1") == [(1,)]
         assert matches(None, "SELECT @x", "SET @x = 'abc'") == [("abc",)]
+
+
+def test_long_data_does_not_read_another_clients_number(maria):
+    def echo(value):
+        with mysql.connector.connect(**maria.dsn(), use_pure=True, ssl_disabled=True, autocommit=True) as c:
+            c.cursor(prepared=True).execute("INSERT INTO echoes (v) VALUES (?)", (value,))
+    with maria.connect() as c:
+        one(c, "CREATE TABLE echoes (v TEXT)")
+        for _ in range(5):
+            echo(7)
+            echo(io.BytesIO(b"hello"))
+        assert one(c, "SELECT GROUP_CONCAT(DISTINCT v ORDER BY v) FROM echoes") == "7,hello"
 
 
 @pytest.mark.parametrize("pure", [True, False])

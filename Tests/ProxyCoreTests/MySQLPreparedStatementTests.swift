@@ -22,12 +22,23 @@ import Testing
         #expect(relay.takeGot() == MySQLReply.packets(start + [more, MySQLReply.ok()]))
     }
 
+    @Test func `an error in place of the end of a cursor's columns is relayed`() throws {
+        let relay = MySQLRelay()
+        try relay.say(.prepare, "SELECT 1")
+        try relay.answer(MySQLReply.packets([MySQLReply.prepared(1)]))
+        try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 1, 1, 0, 0, 0]) }
+        _ = relay.takeGot()
+        let answer = MySQLReply.packets([[1], Array("def".utf8), MySQLReply.error(1242)])
+        try relay.answer(answer)
+        #expect(relay.takeGot() == answer)
+    }
+
     /// - Parameter type: of the second execution's parameter. The first has 8, a number.
     @Test(arguments: [
         (false, "SELECT ?", 254, true), (false, "SELECT ?", 8, false), (false, "SELECT ?, @x", 8, true),
-        (true, "SELECT ?, @x", 254, false),
+        (true, "SELECT ?", 254, true), (true, "SELECT ?, @x", 8, false),
     ])
-    func `MySQL prepares a statement again rather than reuse its types`(
+    func `a statement is prepared again rather than keep its types`(
         isMariaDB: Bool, text: String, type: UInt8, isPreparedAgain: Bool
     ) throws {
         let backend = MySQLBackendSession(connectionID: 5, status: .autocommit, tracks: true, isMariaDB: isMariaDB)

@@ -457,7 +457,7 @@ import Testing
             MySQLSettings.none.steps(from: wanted) == [
                 .multiStatements(true),
                 .query("SET NAMES utf8mb4 COLLATE utf8mb4_general_ci,SESSION `sql_mode`=DEFAULT"),
-                .query("SET @`a`=NULL"),
+                .query("SET @`a`=CAST(NULL AS BINARY)"),
                 .query("DEALLOCATE PREPARE `p`"),
             ])
         #expect(wanted.steps(from: wanted).isEmpty)

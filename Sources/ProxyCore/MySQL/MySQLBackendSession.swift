@@ -64,7 +64,8 @@ public final class MySQLBackendSession {
         var number: UInt32
         var lastUse: UInt64
         var types: ByteBuffer?
-        var isExecuted = false
+        /// Nil until it has been executed or sent data.
+        var usage: MySQLStatementUsage?
     }
 
     /// Longest packet that is buffered until complete; rows are streamed.
@@ -231,19 +232,16 @@ public final class MySQLBackendSession {
         prepared[ObjectIdentifier(statement.identity)]?.types = types
     }
 
-    func noteExecution(of statement: MySQLSharedStatement) {
-        if !isMariaDB { prepared[ObjectIdentifier(statement.identity)]?.isExecuted = true }
+    func note(_ usage: MySQLStatementUsage, of statement: MySQLSharedStatement) {
+        guard let index = prepared.index(forKey: ObjectIdentifier(statement.identity)),
+            prepared.values[index].usage == nil
+        else { return }
+        prepared.values[index].usage = usage.copy()
     }
 
-    /// As `close`, if an earlier execution could change the result of the next one.
-    ///
-    /// MySQL keeps the types that it has derived for parameters and user variables. After one client has bound a number,
-    /// it would convert another's string to a number too: dev.mysql.com/doc/refman/8.0/en/prepare.html.
-    ///
-    /// - Parameter types: those of the next execution; nil if it has no parameters, or they are not known yet
-    func closeIfTyped(_ statement: MySQLSharedStatement, otherThan types: ByteBuffer?) -> ByteBuffer? {
-        guard !isMariaDB, let known = prepared[ObjectIdentifier(statement.identity)], known.isExecuted,
-            known.types != types || statement.namesUserVariable
+    /// As `close`, if an earlier use could change the result of this one.
+    func close(_ statement: MySQLSharedStatement, unlessFitFor usage: MySQLStatementUsage) -> ByteBuffer? {
+        guard let earlier = prepared[ObjectIdentifier(statement.identity)]?.usage, earlier != usage || usage == .single
         else { return nil }
         return close(statement)
     }
@@ -376,6 +374,9 @@ public final class MySQLBackendSession {
         case .first, .file:
             phase = .first
             try firstPacket(front, payload, input, index, &replacement)
+        case .columns where payload.getInteger(at: payload.readerIndex, as: UInt8.self) == 0xff:
+            // The rows of a cursor are computed between its columns and their EOF.
+            failed(front, try MySQLServerError(reading: payload))
         case .columns(let left):
             if front.captures, left > 1 { internalColumns.append(MySQLBackendSession.columnName(payload)) }
             if left > 1 {

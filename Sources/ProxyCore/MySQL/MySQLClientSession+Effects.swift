@@ -194,8 +194,10 @@ extension MySQLClientSession {
     func noteTrack(_ backend: MySQLBackendSession, ignoring isIgnored: (String) -> Bool = { _ in false }) {
         let track = backend.report.track
         if track.variables.isEmpty, track.schema == nil { return }
-        // Any account may turn it on, but the next client could not turn it off.
-        if track.variables.contains(where: { $0.name == "require_row_format" }) { pin(.processState) }
+        // The next client could not turn the one off, and would see the statements that the other has recorded.
+        if track.variables.contains(where: { ["require_row_format", "profiling"].contains($0.name) }) {
+            pin(.processState)
+        }
         settings = settings.changed { content in
             if let schema = track.schema { content.database = schema.isEmpty ? nil : schema }
             for (name, value) in track.variables {

@@ -424,20 +424,23 @@ extension MySQLClientSession {
     }
 
     /// The backend's number for a statement. If the backend lacks it, starts preparing it and returns nil.
-    ///
-    /// - Parameter types: as for `closeIfTyped`
     private func serverNumber(
-        _ statement: MySQLClientStatement, types: ByteBuffer?, _ backend: MySQLBackendSession, _ out: inout RelayOutput
+        _ statement: MySQLClientStatement, for usage: MySQLStatementUsage, _ backend: MySQLBackendSession,
+        _ out: inout RelayOutput
     ) -> UInt32? {
         if isInUse(statement.shared.identity, besides: statement.id) { statement.shared = statement.shared.copy() }
-        if !longData.contains(statement.id), let closing = backend.closeIfTyped(statement.shared, otherThan: types) {
+        if !longData.contains(statement.id), let closing = backend.close(statement.shared, unlessFitFor: usage) {
             out.append(closing)
         }
         if let number = backend.number(of: statement.shared) {
             visited = nil
+            backend.note(usage, of: statement.shared)
             if backend.isShareToBeChecked, !hasPassingState { out.append(backend.closeOldest(room: 0)) }
             return number
         }
+        // It is about to be parsed under the present settings, and other clients have kept the earlier ones.
+        let key = settings.parsingKey
+        if statement.shared.parsingKey != key { statement.shared = statement.shared.copy(under: key) }
         phase = .preparing
         let chosen = settings.content.database
         if let chosen, let database = statement.shared.database, database != visited ?? chosen {
@@ -478,10 +481,12 @@ extension MySQLClientSession {
             return .backend(last: effects.flags.contains(.readsDiagnostics))
         }
         if prepareSession(effects, backend, &toBackend) { return .bytes }
-        guard let number = serverNumber(statement, types: statement.types, backend, &toBackend) else { return .bytes }
+        // Even an execution that fails closes the statement's cursor.
+        openCursors.remove(id)
+        let usage = usage(of: statement, front, hasCursor: wantsCursor, on: backend)
+        guard let number = serverNumber(statement, for: usage, backend, &toBackend) else { return .bytes }
         var front = front
         try bindTypes(statement, backend, &front)
-        backend.noteExecution(of: statement.shared)
         setNumber(number, front)
         current.statement = statement
         if !effects.pins.isEmpty || !effects.flags.isEmpty {
@@ -489,6 +494,16 @@ extension MySQLClientSession {
         }
         forward(front, wantsCursor ? .cursor : .query, effects, &toBackend)
         return nil
+    }
+
+    private func usage(
+        of statement: MySQLClientStatement, _ front: Front, hasCursor: Bool, on backend: MySQLBackendSession
+    ) -> MySQLStatementUsage {
+        if backend.isMariaDB { return .execution(types: statement.types, nulls: nil, hasCursor: hasCursor) }
+        // MySQL keeps their types too, which the proxy does not know.
+        if statement.shared.namesUserVariable { return .single }
+        let nulls = pending?.getSlice(at: front.start + 10, length: (statement.shared.parameterCount + 7) / 8)
+        return .execution(types: statement.types, nulls: nulls, hasCursor: hasCursor)
     }
 
     /// The offset of the byte that says whether parameter types follow. It comes after the bitmap of nulls.
@@ -540,8 +555,13 @@ extension MySQLClientSession {
         _ front: Front, _ toBackend: inout RelayOutput, _ toClient: inout RelayOutput
     ) throws(MySQLWireError) -> Need? {
         guard let id = statementNumber(front) else { throw .malformed }
-        guard let statement = statements[id], let backend, let number = backend.number(of: statement.shared) else {
-            return unknownStatement(front, "mysqld_stmt_fetch", &toClient)
+        guard let statement = statements[id] else { return unknownStatement(front, "mysqld_stmt_fetch", &toClient) }
+        guard openCursors.contains(id), let backend, let number = backend.number(of: statement.shared) else {
+            answer(
+                MySQLServerError(code: 1421, state: "HY000", message: "The statement (\(id)) has no open cursor"),
+                &toClient)
+            drop(front)
+            return nil
         }
         setNumber(number, front)
         current.statement = statement
@@ -557,7 +577,7 @@ extension MySQLClientSession {
             return nil
         }
         guard let backend else { return .backend(last: false) }
-        guard let number = serverNumber(statement, types: nil, backend, &toBackend) else { return .bytes }
+        guard let number = serverNumber(statement, for: .single, backend, &toBackend) else { return .bytes }
         setNumber(number, front)
         longData.insert(id)
         send(front, &toBackend)

@@ -121,8 +121,9 @@ public final class MySQLSettings: Sendable, Equatable {
         for name in old.prepared.keys.sorted() where differs(name) {
             steps.append(.query("DEALLOCATE PREPARE \(MySQLText.identifier(name))"))
         }
-        // The same text means a different statement in a different database.
-        for name in new.prepared.keys.sorted() where differs(name) || isOtherDatabase {
+        // The same text means a different statement in a different database, character set or mode.
+        let isParsedOtherwise = isOtherDatabase || renamed || old.variables["sql_mode"] != new.variables["sql_mode"]
+        for name in new.prepared.keys.sorted() where differs(name) || isParsedOtherwise {
             if let text = new.prepared[name] { steps.append(.query(text)) }
         }
         return steps
@@ -146,7 +147,8 @@ public final class MySQLSettings: Sendable, Equatable {
         switch name {
         // For these, MySQL 8.4 takes DEFAULT to mean OFF although the global value is ON.
         case "foreign_key_checks", "unique_checks": "@@global.\(name)"
-        default: name.hasPrefix("@") ? "NULL" : "DEFAULT"
+        // A plain NULL would leave the variable its type.
+        default: name.hasPrefix("@") ? "CAST(NULL AS BINARY)" : "DEFAULT"
         }
     }
 

@@ -16,6 +16,8 @@ public final class MySQLSharedStatement {
     public let text: ByteBuffer
     /// The default database at preparation. Table names resolve there even if the client has switched since.
     let database: String?
+    /// `MySQLSettings.parsingKey` of the clients that share it.
+    let parsingKey: String
     public let effects: MySQLEffects
     /// Known once a server has accepted it.
     public internal(set) var parameterCount = 0
@@ -28,15 +30,19 @@ public final class MySQLSharedStatement {
         return sequence(first: scanner.next()) { $0 == .end ? nil : scanner.next() }.contains(.userVariable)
     }
 
-    init(text: ByteBuffer, database: String?, effects: MySQLEffects) {
+    init(text: ByteBuffer, database: String?, parsingKey: String, effects: MySQLEffects) {
+        self.parsingKey = parsingKey
         self.text = text
         self.database = database
         self.effects = effects
     }
 
     /// A copy that gets its own number on the server, which keeps one cursor and one set of long data per number.
-    func copy() -> MySQLSharedStatement {
-        let other = MySQLSharedStatement(text: text, database: database, effects: effects)
+    ///
+    /// - Parameter key: its `parsingKey`, if that is another
+    func copy(under key: String? = nil) -> MySQLSharedStatement {
+        let other = MySQLSharedStatement(
+            text: text, database: database, parsingKey: key ?? parsingKey, effects: effects)
         other.parameterCount = parameterCount
         return other
     }
@@ -82,7 +88,8 @@ public final class MySQLStatementRegistry {
         if known.count >= MySQLStatementRegistry.capacity || bytes >= MySQLStatementRegistry.bytesMost { forgetAll() }
         // Copy, because a slice would keep the whole read buffer alive.
         let copy = ByteBuffer(bytes: text.readableBytesView)
-        let made = MySQLSharedStatement(text: copy, database: settings.content.database, effects: effects)
+        let made = MySQLSharedStatement(
+            text: copy, database: settings.content.database, parsingKey: settings.parsingKey, effects: effects)
         known[Key(settings: settings.parsingKey, text: copy)] = made
         bytes += copy.readableBytes
         return made
