@@ -485,3 +485,43 @@ def test_a_value_with_thousands_of_combining_marks_pins(cluster):
         c.execute("SELECT set_config('app.marks', %s, false)", [value])
         assert c.execute("SHOW app.marks").fetchone()[0] == value and cluster.pins()
     assert cluster.no_pins()
+
+
+def test_a_new_statement_has_the_types_of_a_table_that_was_changed_elsewhere(cluster):
+    def stored():
+        with cluster.connect() as c:
+            c.execute("INSERT INTO widened VALUES (%s)", ["1234567.891"], prepare=True)
+            return c.execute("DELETE FROM widened RETURNING x::float8").fetchone()[0]
+    with cluster.connect(port=cluster.primary.port) as direct:
+        direct.execute("CREATE TABLE widened (x real)")
+        assert stored() == 1234567.875
+        direct.execute("ALTER TABLE widened ALTER x TYPE float8")
+    assert until(lambda: stored() == 1234567.891, 10)
+
+
+def test_now_is_not_another_clients(cluster):
+    def now():
+        with cluster.connect() as c:
+            return c.execute("SELECT 'now'::timestamptz", prepare=True).fetchone()[0]
+    assert len({now() for _ in range(10)}) == 10
+
+
+def test_half_a_date_style_is_completed_by_the_default(cluster):
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.connect()) for _ in range(4)]
+        for statement in ("BEGIN", "SET datestyle = 'SQL, DMY'", "COMMIT"):
+            for c in clients:
+                c.execute(statement)
+    with cluster.connect(options="-c DateStyle=postgres") as c:
+        assert c.execute("SHOW datestyle").fetchone() == ("Postgres, MDY",)
+
+
+def test_a_roles_privileged_setting_does_not_fail_the_next_client(cluster):
+    with cluster.primary.connect() as direct:
+        direct.execute("CREATE ROLE mighty SUPERUSER ROLE old")
+    with cluster.connect(user="old", password="old") as a, cluster.connect(user="old", password="old") as b:
+        a.execute("SET ROLE mighty")
+        a.execute("SET session_replication_role = replica")
+        for _ in range(5):
+            assert b.execute("SHOW session_replication_role").fetchone() == ("origin",)
+            assert a.execute("SHOW session_replication_role").fetchone() == ("replica",)

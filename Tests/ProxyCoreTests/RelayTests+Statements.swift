@@ -35,6 +35,29 @@ extension RelayTests {
         #expect(harness.take(&harness.backendSaw) == "BES")
     }
 
+    @Test(arguments: [
+        ("SELECT $1", 0, "BES"), ("SELECT $1", 1, "CPBES"), ("SELECT ' Now '::date", 0, "PSBES"),
+        ("SELECT 'nowhere'", 0, "BES"),
+    ])
+    func `a client that prepares a statement gets a recent one`(text: String, seconds: Int64, sent: String) throws {
+        let harness = Harness()
+        let (backend, one, two) = (harness.backend(), harness.client(), harness.client())
+        var out = RelayOutput()
+        one.append(prepare("a", text))
+        _ = one.link(backend)
+        try harness.pump(one)
+        _ = try harness.answer(backend, messages("1Z"))
+        _ = one.advance(.ready, toClient: &out)
+        _ = harness.take(&harness.backendSaw)
+        harness.second += seconds
+        two.append(prepare("b", text))
+        _ = try two.need(&out)
+        two.append(bind("b"))
+        _ = two.link(backend)
+        try harness.pump(two)
+        #expect(harness.take(&harness.backendSaw) == sent)
+    }
+
     @Test func `an identical statement from another client is not prepared again`() throws {
         let harness = Harness()
         let backend = harness.backend()

@@ -8,7 +8,8 @@ import Testing
 /// Transcripts: what a client sends, what its backends see, what they answer, what the client sees.
 @Suite struct RelayTests {
     final class Harness {
-        let registry = StatementRegistry()
+        var second: Int64 = 0
+        private(set) lazy var registry = StatementRegistry { [unowned self] in second }
         var backendSaw = ByteBuffer()
         var clientSaw = ByteBuffer()
 

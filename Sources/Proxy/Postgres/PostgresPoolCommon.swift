@@ -10,7 +10,7 @@ final class PostgresPoolCommon: Initialisable {
         var reported: [String: String]
     }
 
-    let registry = StatementRegistry()
+    let registry = StatementRegistry { Uptime.now() / 1_000_000_000 }
     /// Parameters that the newest connection reported when fresh; nil until the first connection opens.
     var defaults: [String: String]?
     var welcomes: [String: Welcome] = [:]

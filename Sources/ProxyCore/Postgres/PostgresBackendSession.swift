@@ -19,6 +19,8 @@ public final class PostgresBackendSession {
 
     private struct Preparation {
         var lastUse: UInt64
+        /// `SharedStatement.edition` when it was parsed here.
+        var edition: Int64
         /// Nil until it has been described here. The server never lets them change.
         var columns: ResultColumns?
     }
@@ -134,7 +136,7 @@ public final class PostgresBackendSession {
 
     func remember(_ statement: SharedStatement) {
         useCounter &+= 1
-        prepared[statement.id] = Preparation(lastUse: useCounter)
+        prepared[statement.id] = Preparation(lastUse: useCounter, edition: statement.edition)
     }
 
     func forget(_ statement: SharedStatement) { forget(id: statement.id) }
@@ -148,13 +150,24 @@ public final class PostgresBackendSession {
         guard prepared.count >= PostgresBackendSession.preparedLimit,
             let oldest = prepared.min(by: { $0.value.lastUse < $1.value.lastUse })?.key
         else { return }
-        prepared[oldest] = nil
+        evict(oldest, &out)
+    }
+
+    /// Whether it was parsed here before the second in which a client last prepared it.
+    @inline(__always)
+    func isOutdated(_ statement: SharedStatement) -> Bool {
+        prepared[statement.id].map { $0.edition != statement.edition } ?? false
+    }
+
+    /// Closes a statement; call only inside an extended-query batch.
+    func evict(_ id: UInt64, _ out: inout ByteBuffer) {
+        guard let closed = prepared.removeValue(forKey: id) else { return }
         out.writePostgresMessage(FrontendMessage.close) {
             $0.writeInteger(UInt8(ascii: "S"))
-            $0.writePostgresString("bp\(oldest)")
+            $0.writePostgresString("bp\(id)")
         }
         let detail = ExpectationDetail()
-        detail.evicted = oldest
+        detail.evicted = (id, closed.edition)
         expect(Expectation(.close, swallowed: true, detail: detail))
     }
 
@@ -409,7 +422,7 @@ public final class PostgresBackendSession {
         // In reverse order: a statement may have been closed and prepared again.
         for detail in skipped.reversed().compactMap(\.detail) {
             if let statement = detail.statement { forget(statement) }
-            if let evicted = detail.evicted { prepared[evicted] = Preparation(lastUse: 0) }
+            if let (id, edition) = detail.evicted { prepared[id] = Preparation(lastUse: 0, edition: edition) }
             client?.failed(detail)
         }
         // The server still has the statement: the batch that should have closed it failed.

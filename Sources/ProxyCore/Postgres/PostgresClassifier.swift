@@ -164,7 +164,7 @@ public struct PostgresClassifier {
 
     @inline(__always)
     private static func interesting(_ lower: UInt8) -> Bool {
-        // c: currval; d: dblink_connect; l: lastval; n: nextval; p: pg_...; s: set_config, setval; t: temp
+        // c: currval; d: dblink_connect; l: lastval; n: nextval; p: pg_...; s: set_..., setval; t: temp
         switch lower {
         case 0x63, 0x64, 0x6c, 0x6e, 0x70, 0x73, 0x74: true
         default: false
@@ -183,6 +183,9 @@ public struct PostgresClassifier {
             effect.pins.insert(.sequence)
         case 7 where scanner.spells(word, "pg_temp"):
             effect.needsAudit = true
+        case 9 where scanner.spells(word, "set_limit"):
+            effect.needsAudit = true
+            effect.customNames.append("pg_trgm.similarity_threshold")
         case 10 where scanner.spells(word, "set_config"):
             setConfig(scanner, &effect)
         case 14... where scanner.begins(word, "dblink_connect"),
@@ -479,6 +482,9 @@ public struct PostgresClassifier {
             if token == .string, !isNested { scanner.scanQuoted { code(&$0, &effect, isNested: true) } }
             let word = scanner.tokenStart..<scanner.index
             if token == .word { bodyWord(scanner, word, &effect) }
+            if ["alter", "create", "drop"].contains(where: { scanner.spells(word, $0) }) {
+                effect.changesSchema = true
+            }
             token = scanner.next()
             guard scanner.spells(word, "set") else { continue }
             if Self.isKeyword("session", scanner) { token = scanner.next() }

@@ -18,7 +18,11 @@ extension PostgresClientSession {
             needsAudit = true
             noteCustomNames(effect.customNames)
         }
-        if effect.changesSchema { registry.schemaChanged() }
+        if effect.changesSchema {
+            registry.schemaChanged()
+            // It may be rolled back, so what this transaction parses is not for others.
+            isChangingParsing = true
+        }
         switch effect.kind {
         case .plain, .transactionControl: break
         case .commit:
@@ -31,7 +35,9 @@ extension PostgresClientSession {
             noteCustomNames(settings.values.keys)
             noteCustomNames((committed.assignments + uncommitted.assignments).map(\.name))
         case .set(let name, let assignment):
-            if assignment.isLossy { pin(.processState, by: "SET \(name)") }
+            if assignment.isLossy || SessionSettings.isPrivileged(name) && hasRole {
+                pin(.processState, by: "SET \(name)")
+            }
             // The text would be replayed under the previous client's encoding and standard_conforming_strings.
             if !assignment.isASCII || assignment.contains("\\") { needsAudit = true }
             uncommitted.assign(name, .text(assignment))
@@ -62,6 +68,12 @@ extension PostgresClientSession {
             statements.removeAll()
             backend.forgetPrepared()
         }
+    }
+
+    /// Whether the session has taken a role, which may allow settings that its user could neither replay nor undo.
+    private var hasRole: Bool {
+        settings.values["role"] != nil
+            || (committed.assignments + uncommitted.assignments).contains { $0.name == "role" }
     }
 
     func pin(_ reasons: PinReasons, by statement: @autoclosure () -> String) {

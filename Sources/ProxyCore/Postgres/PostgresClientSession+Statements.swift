@@ -91,6 +91,10 @@ extension PostgresClientSession {
     func ensure(
         _ statement: SharedStatement, _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool = true
     ) {
+        if inBatch, backend.isOutdated(statement) {
+            turn.cut(to: turn.index)
+            turn.out.write { backend.evict(statement.id, &$0) }
+        }
         if backend.has(statement) { return }
         turn.cut(to: turn.index)
         let detail = ExpectationDetail()
@@ -156,6 +160,7 @@ extension PostgresClientSession {
         turn.cut(to: limit)
         let detail = ExpectationDetail()
         detail.clientName = name
+        if backend.isOutdated(statement) { turn.out.write { backend.evict(statement.id, &$0) } }
         if backend.has(statement) {
             var answer = ByteBuffer()
             answer.writePostgresEmpty(BackendMessage.parseComplete)

@@ -31,6 +31,8 @@ public final class SharedStatement {
     let parsingKey: ParsingKey?
     /// A server has prepared it.
     var isAccepted = false
+    /// The second in which a client last prepared it. A backend that parsed it before then does so again.
+    fileprivate(set) var edition: Int64 = 0
 
     init(id: UInt64, origin: Origin, effects: ScriptEffects, parsingKey: ParsingKey? = nil) {
         self.id = id
@@ -66,6 +68,9 @@ public final class SharedStatement {
 ///
 /// Holds at most `capacity` texts and `bytesMost` bytes. Beyond that the table is cleared, which costs a second
 /// preparation but breaks nothing, as clients retain the statements they use.
+///
+/// A server fixes a statement's parameter types when it parses it, and the proxy does not see all DDL. So a client that
+/// prepares a known text gets one that was parsed within the same second.
 public final class StatementRegistry {
     public static let capacity = 20_000
     static let bytesMost = 64 << 20
@@ -79,14 +84,17 @@ public final class StatementRegistry {
     private var bytes = 0
     private var nextID: UInt64 = 1
     private var unnamedCount: UInt64 = 0
+    private let second: () -> Int64
 
-    public init() {}
+    /// - Parameter second: the current time in whole seconds
+    public init(second: @escaping () -> Int64 = { 0 }) { self.second = second }
 
     public var count: Int { known.count }
 
     /// A statement that a server has accepted, so the proxy can answer another Parse of it locally.
     func accepted(parseTail: ByteBuffer, under parsingKey: String) -> SharedStatement? {
         guard let same = known[Key(settings: parsingKey, text: parseTail)], same.isAccepted else { return nil }
+        same.edition = second()
         return same
     }
 
@@ -95,18 +103,37 @@ public final class StatementRegistry {
         parseTail: ByteBuffer, under parsingKey: ParsingKey, effects: @autoclosure () -> ScriptEffects
     ) -> SharedStatement {
         if case .settings(let settings) = parsingKey, let same = known[Key(settings: settings, text: parseTail)] {
+            same.edition = second()
             return same
         }
         // Copy, because a slice would keep the whole read buffer alive.
         let copy = ByteBuffer(bytes: parseTail.readableBytesView)
         let statement = SharedStatement(
             id: takeID(), origin: .parse(copy), effects: effects(), parsingKey: parsingKey)
-        if case .settings(let settings) = parsingKey {
+        statement.edition = second()
+        if case .settings(let settings) = parsingKey, !Self.mayNameMoment(copy) {
             if known.count >= StatementRegistry.capacity || bytes >= StatementRegistry.bytesMost { forgetAll() }
             known[Key(settings: settings, text: copy)] = statement
             bytes += statement.length
         }
         return statement
+    }
+
+    /// Whether the text has a constant such as `'now'`, which means the time at which it is parsed.
+    private static func mayNameMoment(_ parseTail: ByteBuffer) -> Bool {
+        parseTail.withUnsafeReadableBytes { tail in
+            var scanner = PostgresScanner(UnsafeRawBufferPointer(rebasing: tail.prefix { $0 != 0 }))
+            var isFound = false
+            while !isFound, case let token = scanner.next(), token != .end {
+                guard token == .string else { continue }
+                scanner.scanQuoted { constant in
+                    guard constant.next() == .word else { return }
+                    let word = constant.tokenStart..<constant.index
+                    isFound = ["now", "today", "tomorrow", "yesterday"].contains { constant.spells(word, $0) }
+                }
+            }
+            return isFound
+        }
     }
 
     /// A statement made by SQL `PREPARE`; never shared, as its text may depend on the session.

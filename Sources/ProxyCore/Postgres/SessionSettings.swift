@@ -59,6 +59,15 @@ public final class SessionSettings: Sendable, Equatable {
         name != "application_name" && !name.hasSuffix("_timeout") && !name.contains(".")
     }
 
+    /// Whether setting it usually takes a superuser: postgresql.org/docs/15/view-pg-settings.html, `context`.
+    static func isPrivileged(_ name: String) -> Bool { privileged.contains(where: name.hasPrefix) }
+
+    private static let privileged = [
+        "allow_system_table_mods", "auto_explain.", "commit_delay", "compute_query_id", "deadlock_timeout", "ignore_",
+        "lc_messages", "lo_compat_privileges", "log_", "max_stack_depth", "pg_stat_statements.", "pgaudit.",
+        "session_replication_role", "temp_file_limit", "track_", "wal_", "zero_damaged_pages",
+    ]
+
     public static func == (left: SessionSettings, right: SessionSettings) -> Bool {
         left === right || (left.digest == right.digest && left.values == right.values)
     }
@@ -76,10 +85,11 @@ public final class SessionSettings: Sendable, Equatable {
 
     /// SQL that brings a connection with `applied` to these settings; empty when there is nothing to do.
     ///
-    /// The session user and role are set last and reset first, as they may lack the privilege to set the others.
+    /// The session user and role are set last and reset first, as they may lack the privilege to set the others. The
+    /// search path is set first, as other values may name objects on it.
     public func script(from applied: SessionSettings) -> String {
         var statements: [String] = []
-        func order(_ name: String) -> Int { name == "role" ? 2 : name == "session_authorization" ? 1 : 0 }
+        func order(_ name: String) -> Int { ["search_path": -1, "session_authorization": 1, "role": 2][name] ?? 0 }
         func sorted(_ names: some Sequence<String>) -> [String] {
             names.sorted { (order($0), $0) < (order($1), $1) }
         }
@@ -97,6 +107,10 @@ public final class SessionSettings: Sendable, Equatable {
             switch wanted {
             case .text(let text): statements.append("SET \(text)")
             case .value(let value):
+                // A style without an order, or the reverse, would keep the other half of the previous client's value.
+                if name == "datestyle", !value.contains(","), applied.values[name] != nil {
+                    statements.append("RESET datestyle")
+                }
                 statements.append(
                     "SELECT pg_catalog.set_config(\(SQLText.literal(name)),\(SQLText.expression(value)),false)")
             }
