@@ -57,6 +57,8 @@ package enum MySQLRelayFuzz: FuzzTarget {
         }
 
         mutating func run(_ random: inout SimulationRandom) {
+            // A linked client and its backend retain each other.
+            defer { for server in servers { server.session.detach(settings: .none) } }
             for _ in 0..<100_000 {
                 guard step(&random) else { return judge() }
                 if session.pendingBytes > received { violation = "the relay buffered more than the client sent" }

@@ -44,8 +44,12 @@ package enum PostgresRelayFuzz: FuzzTarget {
             conversation = PostgresConversation(&random)
             damage = random.pick([.none, .client, .server])
             input = damage == .client ? Mutation.of(conversation.bytes, &random) : conversation.bytes
-            session = PostgresClientSession(
-                settings: .none, reported: [:], defaults: [:], registry: StatementRegistry())
+            var readings: Int64 = 0
+            let registry = StatementRegistry {
+                readings += 1
+                return readings / 3
+            }
+            session = PostgresClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
             session.splitsReads = random.chance(1, in: 3)
             for number in 0..<3 { servers.append((Self.backend(), Self.model(number, for: conversation))) }
         }
@@ -60,6 +64,8 @@ package enum PostgresRelayFuzz: FuzzTarget {
         }
 
         mutating func run(_ random: inout SimulationRandom) {
+            // A linked client and its backend retain each other.
+            defer { for server in servers { server.session.detach(settings: .none) } }
             let total = input.readableBytes
             for _ in 0..<100_000 {
                 guard step(&random) else { return judge(total) }
