@@ -155,7 +155,8 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
     until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_same()
     assert any("is copying the primary" in event["Message"] for event in regions.rds[AWAY].describe_events()["Events"])
-    until("the former copy is erased", lambda: not list(regions.by_name[AWAY].directory.glob(f"storage/*/*/{volume}")), 60)
+    directory = regions.by_name[AWAY].directory
+    until("the former copy is erased", lambda: not list(directory.glob(f"storage/*/*/{volume}")), 60)
 
 
 @pytest.mark.long
@@ -164,7 +165,8 @@ def test_a_secondary_takes_over_with_its_former_data_during_a_reseed(regions):
     numbers, volume = regions.numbers(AWAY), regions.status(AWAY)["volume"]
     leave_behind(regions)
     with regions.connect(HOME) as connection:
-        [checkpointer] = connection.execute("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'").fetchone()
+        [checkpointer] = connection.execute(
+            "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'").fetchone()
     # A base backup begins with a checkpoint, so the reseed cannot end.
     os.kill(checkpointer, signal.SIGSTOP)
     away.up()
@@ -368,7 +370,8 @@ def test_a_secondary_has_the_database_name_of_its_global_cluster(regions):
     home, away = regions.rds[HOME], regions.rds[AWAY]
     member = {"Engine": "aurora-postgresql", "GlobalClusterIdentifier": "shops", "Port": free_port()}
     home.create_global_cluster(GlobalClusterIdentifier="shops", Engine=member["Engine"], DatabaseName="shop")
-    home.create_db_cluster(DBClusterIdentifier="near-shop", MasterUsername="app", MasterUserPassword="password-1", **member)
+    home.create_db_cluster(
+        DBClusterIdentifier="near-shop", MasterUsername="app", MasterUserPassword="password-1", **member)
     until("the other region knows the primary", lambda: "near-shop" in str(away.describe_global_clusters()), 30)
     assert away.create_db_cluster(DBClusterIdentifier="far-shop", **member)["DBCluster"]["DatabaseName"] == "shop"
 

@@ -10,7 +10,7 @@ import sqlalchemy as sa
 from pymysql.constants import COMMAND, FIELD_TYPE
 
 from habits import habits_of_django, habits_of_jdbc
-from mariadb_cluster import HAS_ED25519, ISOLATION, reads_state_back, sequence
+from mariadb_cluster import HAS_ED25519, ISOLATION, mariadb_only, reads_state_back, sequence
 
 
 def one(connection, text, *args):
@@ -331,3 +331,15 @@ def test_the_first_row_of_a_fetch_may_span_packets(maria):
         # With a read-only cursor, from which five rows are requested.
         ask(command.COM_STMT_EXECUTE, statement + b"\1\1\0\0\0", 4)
         assert b"second" in ask(command.COM_STMT_FETCH, statement + b"\5\0\0\0", 3)[1]
+
+
+@mariadb_only
+def test_a_statement_keeps_its_mode_when_only_its_own_types_change(maria):
+    with mysql.connector.connect(**maria.dsn(), use_pure=True, ssl_disabled=True) as c:
+        c.start_transaction()
+        c.cursor().execute("SET sql_mode = 'PIPES_AS_CONCAT'")
+        cursor, text = c.cursor(prepared=True), "SELECT 'a' || 'b', ? IS NULL"
+        for value in ("1", 1):
+            cursor.execute(text, (value,))
+            assert cursor.fetchall() == [("ab", 0)]
+            c.cursor().execute("SET sql_mode = ''")

@@ -36,9 +36,9 @@ import Testing
     /// - Parameter type: of the second execution's parameter. The first has 8, a number.
     @Test(arguments: [
         (false, "SELECT ?", 254, true), (false, "SELECT ?", 8, false), (false, "SELECT ?, @x", 8, true),
-        (true, "SELECT ?", 254, true), (true, "SELECT ?, @x", 8, false),
+        (true, "SELECT ?, @x", 254, false),
     ])
-    func `a statement is prepared again rather than keep its types`(
+    func `MySQL prepares a statement again rather than reuse its types`(
         isMariaDB: Bool, text: String, type: UInt8, isPreparedAgain: Bool
     ) throws {
         let backend = MySQLBackendSession(connectionID: 5, status: .autocommit, tracks: true, isMariaDB: isMariaDB)

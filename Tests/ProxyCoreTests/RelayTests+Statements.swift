@@ -36,7 +36,7 @@ extension RelayTests {
     }
 
     @Test(arguments: [
-        ("SELECT $1", 0, "BES"), ("SELECT $1", 1, "CPBES"), ("SELECT ' Now '::date", 0, "PSBES"),
+        ("SELECT $1", 0, "BES"), ("SELECT $1", 1, "CPBES"), ("SELECT ' Now '::date", 0, "PBES"),
         ("SELECT 'nowhere'", 0, "BES"),
     ])
     func `a client that prepares a statement gets a recent one`(text: String, seconds: Int64, sent: String) throws {

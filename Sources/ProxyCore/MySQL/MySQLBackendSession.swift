@@ -66,6 +66,8 @@ public final class MySQLBackendSession {
         var types: ByteBuffer?
         /// Nil until it has been executed or sent data.
         var usage: MySQLStatementUsage?
+        /// On MariaDB, the client's statement that alone has used it. It may go on as on a connection of its own.
+        weak var soleUser: MySQLClientStatement?
     }
 
     /// Longest packet that is buffered until complete; rows are streamed.
@@ -232,18 +234,23 @@ public final class MySQLBackendSession {
         prepared[ObjectIdentifier(statement.identity)]?.types = types
     }
 
-    func note(_ usage: MySQLStatementUsage, of statement: MySQLSharedStatement) {
-        guard let index = prepared.index(forKey: ObjectIdentifier(statement.identity)),
-            prepared.values[index].usage == nil
-        else { return }
-        prepared.values[index].usage = usage.copy()
+    func note(_ usage: MySQLStatementUsage, of statement: MySQLClientStatement) {
+        guard let index = prepared.index(forKey: ObjectIdentifier(statement.shared.identity)) else { return }
+        if let earlier = prepared.values[index].usage {
+            if prepared.values[index].soleUser !== statement { prepared.values[index].soleUser = nil }
+            if earlier != usage { prepared.values[index].usage = .single }
+        } else {
+            prepared.values[index].usage = usage.copy()
+            if isMariaDB, usage != .single { prepared.values[index].soleUser = statement }
+        }
     }
 
     /// As `close`, if an earlier use could change the result of this one.
-    func close(_ statement: MySQLSharedStatement, unlessFitFor usage: MySQLStatementUsage) -> ByteBuffer? {
-        guard let earlier = prepared[ObjectIdentifier(statement.identity)]?.usage, earlier != usage || usage == .single
+    func close(_ statement: MySQLClientStatement, unlessFitFor usage: MySQLStatementUsage) -> ByteBuffer? {
+        guard let known = prepared[ObjectIdentifier(statement.shared.identity)], let earlier = known.usage,
+            usage == .single || earlier != usage && known.soleUser !== statement
         else { return nil }
-        return close(statement)
+        return close(statement.shared)
     }
 
     func clearTrack() { report.track = MySQLSessionTrack() }

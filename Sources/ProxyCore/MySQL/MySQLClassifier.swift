@@ -19,7 +19,7 @@ public struct MySQLClassifier: Sendable {
         effects.isScript = statements(&scanner, &effects) > 1
         if effects.isScript || truncated { effects.shortcut = nil }
         if effects.isConditional || scanner.hasConditionalComment { effects.doubtChanges() }
-        // After `SET_VAR(timestamp=…)`, MySQL restores the time that it had read, and the session's clock stands still.
+        // After `SET_VAR(timestamp=…)`, MySQL's clock stands still for the rest of the session.
         if scanner.hasTimestampHint { effects.pins.insert(.processState) }
         return effects
     }

@@ -429,12 +429,12 @@ extension MySQLClientSession {
         _ out: inout RelayOutput
     ) -> UInt32? {
         if isInUse(statement.shared.identity, besides: statement.id) { statement.shared = statement.shared.copy() }
-        if !longData.contains(statement.id), let closing = backend.close(statement.shared, unlessFitFor: usage) {
+        if !longData.contains(statement.id), let closing = backend.close(statement, unlessFitFor: usage) {
             out.append(closing)
         }
         if let number = backend.number(of: statement.shared) {
             visited = nil
-            backend.note(usage, of: statement.shared)
+            backend.note(usage, of: statement)
             if backend.isShareToBeChecked, !hasPassingState { out.append(backend.closeOldest(room: 0)) }
             return number
         }

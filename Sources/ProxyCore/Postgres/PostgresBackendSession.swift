@@ -19,8 +19,8 @@ public final class PostgresBackendSession {
 
     private struct Preparation {
         var lastUse: UInt64
-        /// `SharedStatement.edition` when it was parsed here.
-        var edition: Int64
+        /// The `StatementRegistry.second` in which it was parsed here.
+        var parsedAt: Int64
         /// Nil until it has been described here. The server never lets them change.
         var columns: ResultColumns?
     }
@@ -134,9 +134,9 @@ public final class PostgresBackendSession {
         return true
     }
 
-    func remember(_ statement: SharedStatement) {
+    func remember(_ statement: SharedStatement, at second: Int64) {
         useCounter &+= 1
-        prepared[statement.id] = Preparation(lastUse: useCounter, edition: statement.edition)
+        prepared[statement.id] = Preparation(lastUse: useCounter, parsedAt: second)
     }
 
     func forget(_ statement: SharedStatement) { forget(id: statement.id) }
@@ -153,10 +153,9 @@ public final class PostgresBackendSession {
         evict(oldest, &out)
     }
 
-    /// Whether it was parsed here before the second in which a client last prepared it.
     @inline(__always)
-    func isOutdated(_ statement: SharedStatement) -> Bool {
-        prepared[statement.id].map { $0.edition != statement.edition } ?? false
+    func hasParsed(_ statement: SharedStatement, before second: Int64) -> Bool {
+        prepared[statement.id]?.parsedAt ?? .max < second
     }
 
     /// Closes a statement; call only inside an extended-query batch.
@@ -167,7 +166,7 @@ public final class PostgresBackendSession {
             $0.writePostgresString("bp\(id)")
         }
         let detail = ExpectationDetail()
-        detail.evicted = (id, closed.edition)
+        detail.evicted = (id, closed.parsedAt)
         expect(Expectation(.close, swallowed: true, detail: detail))
     }
 
@@ -422,11 +421,13 @@ public final class PostgresBackendSession {
         // In reverse order: a statement may have been closed and prepared again.
         for detail in skipped.reversed().compactMap(\.detail) {
             if let statement = detail.statement { forget(statement) }
-            if let (id, edition) = detail.evicted { prepared[id] = Preparation(lastUse: 0, edition: edition) }
+            if let (id, second) = detail.evicted { prepared[id] = Preparation(lastUse: 0, parsedAt: second) }
             client?.failed(detail)
         }
         // The server still has the statement: the batch that should have closed it failed.
-        if error.code == "42P05", let statement = front.detail?.statement { remember(statement) }
+        if error.code == "42P05", let statement = front.detail?.statement {
+            remember(statement, at: client?.registry.second() ?? .min)
+        }
         // "cached plan must not change result type": another session has changed a table. Preparing the text again must
         // create a new statement.
         if error.code == "0A000", front.kind == .bind || front.kind == .describe { client?.registry.schemaChanged() }

@@ -144,7 +144,7 @@ extension PostgresClientSession {
             statements.find(input, from: start, to: nameEnd) == nil,
             let name = input.getBytes(at: start, length: nameEnd - start)
         else { return false }
-        statements.insert(name, statement)
+        statements.insert(name, statement, at: registry.second())
         return true
     }
 

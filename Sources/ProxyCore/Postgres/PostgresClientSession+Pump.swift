@@ -265,7 +265,7 @@ extension PostgresClientSession {
             return true
         }
         let statement = current(known.statement, known.name)
-        ensure(statement, &turn, backend)
+        ensure(statement, since: known.preparedAt, &turn, backend)
         if known.columns == nil || known.columns != backend.columns(of: statement) {
             if !isDescribed, let told = known.columns, told != .absent {
                 return holdOrRefuse(statement, limit, &turn, backend)
@@ -343,7 +343,7 @@ extension PostgresClientSession {
                 return true
             } else if let known = statements.entry(in: turn.input, from: start, to: nameEnd) {
                 let statement = current(known.statement, known.name)
-                ensure(statement, &turn, backend)
+                ensure(statement, since: known.preparedAt, &turn, backend)
                 turn.cut(to: limit)
                 turn.out.write { Self.writeDescribe(statement.serverName, to: &$0) }
                 backend.expect(StatementDescription(of: .named(statement, known)))

@@ -64,7 +64,7 @@ extension PostgresClientSession {
                 statements.insert(Array(name.utf8), statement)
                 detail.clientName = Array(name.utf8)
                 detail.statement = statement
-                backend.remember(statement)
+                backend.remember(statement, at: registry.second())
             case .deallocateAll: isAllDeallocated = true
             case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
                 .discardAll, .discardOther:
@@ -88,10 +88,13 @@ extension PostgresClientSession {
     }
 
     /// Prepares `statement` on the backend if it lacks it, ahead of what comes next.
+    ///
+    /// - Parameter second: a copy from before it is replaced; only inside a batch
     func ensure(
-        _ statement: SharedStatement, _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool = true
+        _ statement: SharedStatement, since second: Int64 = .min, _ turn: inout Turn, _ backend: PostgresBackendSession,
+        inBatch: Bool = true
     ) {
-        if inBatch, backend.isOutdated(statement) {
+        if backend.hasParsed(statement, before: second) {
             turn.cut(to: turn.index)
             turn.out.write { backend.evict(statement.id, &$0) }
         }
@@ -114,7 +117,7 @@ extension PostgresClientSession {
             backend.expect(Expectation(.query, swallowed: true, detail: detail))
             backend.unnamedSerial = nil
         }
-        backend.remember(statement)
+        backend.remember(statement, at: registry.second())
     }
 
     // MARK: Parse
@@ -156,11 +159,12 @@ extension PostgresClientSession {
             parseNaming(list, name, nameEnd + 1, textEnd, limit, &turn, backend)
             return true
         }
-        statements.insert(name, statement)
+        let second = registry.second()
+        statements.insert(name, statement, at: second)
         turn.cut(to: limit)
         let detail = ExpectationDetail()
         detail.clientName = name
-        if backend.isOutdated(statement) { turn.out.write { backend.evict(statement.id, &$0) } }
+        if backend.hasParsed(statement, before: second) { turn.out.write { backend.evict(statement.id, &$0) } }
         if backend.has(statement) {
             var answer = ByteBuffer()
             answer.writePostgresEmpty(BackendMessage.parseComplete)
@@ -174,7 +178,7 @@ extension PostgresClientSession {
         }
         detail.statement = statement
         backend.expect(Expectation(.parse, detail: detail))
-        backend.remember(statement)
+        backend.remember(statement, at: registry.second())
         return true
     }
 
@@ -210,7 +214,7 @@ extension PostgresClientSession {
         detail.clientName = name
         detail.statement = statement
         backend.expect(Expectation(.parse, detail: detail))
-        backend.remember(statement)
+        backend.remember(statement, at: registry.second())
     }
 
     /// The statement is too long or the table is full, so it stays on this backend under the client's own name.

@@ -31,8 +31,8 @@ public final class SharedStatement {
     let parsingKey: ParsingKey?
     /// A server has prepared it.
     var isAccepted = false
-    /// The second in which a client last prepared it. A backend that parsed it before then does so again.
-    fileprivate(set) var edition: Int64 = 0
+    /// Its text has a constant such as `'now'`, so other clients get copies.
+    fileprivate var namesMoment = false
 
     init(id: UInt64, origin: Origin, effects: ScriptEffects, parsingKey: ParsingKey? = nil) {
         self.id = id
@@ -70,7 +70,7 @@ public final class SharedStatement {
 /// preparation but breaks nothing, as clients retain the statements they use.
 ///
 /// A server fixes a statement's parameter types when it parses it, and the proxy does not see all DDL. So a client that
-/// prepares a known text gets one that was parsed within the same second.
+/// prepares a known text does not use what a backend has parsed before that second (`StatementTable.Entry.preparedAt`).
 public final class StatementRegistry {
     public static let capacity = 20_000
     static let bytesMost = 64 << 20
@@ -84,7 +84,7 @@ public final class StatementRegistry {
     private var bytes = 0
     private var nextID: UInt64 = 1
     private var unnamedCount: UInt64 = 0
-    private let second: () -> Int64
+    let second: () -> Int64
 
     /// - Parameter second: the current time in whole seconds
     public init(second: @escaping () -> Int64 = { 0 }) { self.second = second }
@@ -94,8 +94,12 @@ public final class StatementRegistry {
     /// A statement that a server has accepted, so the proxy can answer another Parse of it locally.
     func accepted(parseTail: ByteBuffer, under parsingKey: String) -> SharedStatement? {
         guard let same = known[Key(settings: parsingKey, text: parseTail)], same.isAccepted else { return nil }
-        same.edition = second()
-        return same
+        return handOut(same)
+    }
+
+    private func handOut(_ known: SharedStatement) -> SharedStatement {
+        guard known.namesMoment else { return known }
+        return SharedStatement(id: takeID(), origin: known.origin, effects: known.effects, parsingKey: known.parsingKey)
     }
 
     /// Finds or creates a statement. A transaction that is changing settings always gets a new, unshared one.
@@ -103,15 +107,14 @@ public final class StatementRegistry {
         parseTail: ByteBuffer, under parsingKey: ParsingKey, effects: @autoclosure () -> ScriptEffects
     ) -> SharedStatement {
         if case .settings(let settings) = parsingKey, let same = known[Key(settings: settings, text: parseTail)] {
-            same.edition = second()
-            return same
+            return handOut(same)
         }
         // Copy, because a slice would keep the whole read buffer alive.
         let copy = ByteBuffer(bytes: parseTail.readableBytesView)
         let statement = SharedStatement(
             id: takeID(), origin: .parse(copy), effects: effects(), parsingKey: parsingKey)
-        statement.edition = second()
-        if case .settings(let settings) = parsingKey, !Self.mayNameMoment(copy) {
+        if case .settings(let settings) = parsingKey {
+            statement.namesMoment = Self.mayNameMoment(copy)
             if known.count >= StatementRegistry.capacity || bytes >= StatementRegistry.bytesMost { forgetAll() }
             known[Key(settings: settings, text: copy)] = statement
             bytes += statement.length
@@ -181,9 +184,12 @@ public struct StatementTable {
         fileprivate(set) var statement: SharedStatement
         /// The result columns that the client was told; nil if it has not asked.
         var columns: ResultColumns?
+        /// The second in which the client prepared it, if that may have been without a server.
+        let preparedAt: Int64
         fileprivate var next: Entry?
 
-        init(name: [UInt8], statement: SharedStatement, next: Entry?) {
+        init(name: [UInt8], statement: SharedStatement, preparedAt: Int64, next: Entry?) {
+            self.preparedAt = preparedAt
             self.name = name
             self.statement = statement
             self.next = next
@@ -237,10 +243,10 @@ public struct StatementTable {
         Array(name.utf8).withUnsafeBytes { find($0) }
     }
 
-    public mutating func insert(_ name: [UInt8], _ statement: SharedStatement) {
+    public mutating func insert(_ name: [UInt8], _ statement: SharedStatement, at second: Int64 = .min) {
         remove(name)
         let hash = name.withUnsafeBytes { StatementTable.hash($0) }
-        entries[hash] = Entry(name: name, statement: statement, next: entries[hash])
+        entries[hash] = Entry(name: name, statement: statement, preparedAt: second, next: entries[hash])
         count += 1
         bytes += name.count + statement.length
     }

@@ -44,7 +44,7 @@ public final class ExpectationDetail {
     /// For a Bind that is meant to fail, in place of one whose result columns have changed.
     var isRefusal = false
     /// The statement that an internal Close evicts.
-    var evicted: (id: UInt64, edition: Int64)?
+    var evicted: (id: UInt64, parsedAt: Int64)?
     /// The names that were replaced in the request.
     var renaming: StatementRenaming?
     /// For `emit`.

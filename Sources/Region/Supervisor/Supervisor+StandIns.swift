@@ -10,8 +10,8 @@ internal import VolumeModel
 ///
 /// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or
 /// without instances, and for the volume that a cluster had before a backtrack or a reseed, the supervisor runs a
-/// *stand-in*: a driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it and
-/// continues the change, as after any takeover.
+/// *stand-in*: a driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it
+/// and continues the change, as after any takeover.
 extension Supervisor {
     /// The running stand-ins. They know only the nodes that existed when they started.
     struct StandIns {

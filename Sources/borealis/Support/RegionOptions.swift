@@ -40,7 +40,7 @@ struct RegionOptions: ParsableArguments {
         return found
     }
 
-    /// For commands that read what the control plane has recorded. A host has that only from when it was the supervisor.
+    /// For commands that read the control plane's records. A host has those only from when it was the supervisor.
     func recordsDirectory() throws -> DataDirectory {
         let found = try readableDirectory()
         if found.isOfHost { Terminal.note("this machine is a host: the current records are on the supervisor's") }

@@ -116,15 +116,20 @@ def test_a_parameter_group_configures_the_server(make_maria):
     rds, engine = region.aws(), {"Engine": "aurora-mysql"}
     [offer] = rds.describe_db_engine_versions(**engine)["DBEngineVersions"]
     group = {"DBClusterParameterGroupName": "own"}
-    rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily=offer["DBParameterGroupFamily"], Description="d")
+    rds.create_db_cluster_parameter_group(
+        **group, DBParameterGroupFamily=offer["DBParameterGroupFamily"], Description="d")
     wanted = {"long_query_time": "0.500000", "time_zone": "+02:00", "wait_timeout": "77", "sql_mode": "ANSI_QUOTES",
               "innodb_fast_shutdown": "2", "password_history": "3"}
     rds.modify_db_cluster_parameter_group(**group, Parameters=[
-        {"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"} for name, value in wanted.items()])
+        {"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}
+        for name, value in wanted.items()])
     rds.create_db_cluster(
-        DBClusterIdentifier="c", MasterUsername="app", MasterUserPassword="password-1", Port=free_port(), **engine, **group)
-    rds.create_db_instance(DBInstanceIdentifier="c-1", DBClusterIdentifier="c", DBInstanceClass="db.t4g.medium", **engine)
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="c-1", WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
+        DBClusterIdentifier="c", MasterUsername="app", MasterUserPassword="password-1", Port=free_port(),
+        **engine, **group)
+    rds.create_db_instance(
+        DBInstanceIdentifier="c-1", DBClusterIdentifier="c", DBInstanceClass="db.t4g.medium", **engine)
+    rds.get_waiter("db_instance_available").wait(
+        DBInstanceIdentifier="c-1", WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
     with Connection(region.cluster()["writer"]["url"]) as connection:
         assert wanted.items() <= variables(connection).items()
 
