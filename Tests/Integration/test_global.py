@@ -7,8 +7,10 @@ The tests build on each other: the primary cluster goes from one region to the o
 import contextlib
 import json
 import os
+import shutil
 import signal
 import socket
+import subprocess
 import time
 
 import psycopg
@@ -184,6 +186,36 @@ def test_a_secondary_takes_over_with_its_former_data_during_a_reseed(regions):
     regions.wait_primary(AWAY)
     regions.wait_same()
     regions.switch_over(HOME)
+
+
+@pytest.mark.long
+def test_a_reseed_that_lacks_room_discards_the_former_copy(regions):
+    away = regions.by_name[AWAY]
+    leave_behind(regions)
+    storage, saved = away.directory / "storage", away.directory / "saved"
+    storage.rename(saved)
+    storage.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2000M", "none", storage], check=True)
+    try:
+        subprocess.run(["cp", "-a", f"{saved}/.", storage], check=True)
+        away.up()
+        for zone in "abc":
+            away.command("fault", "slow-disk", zone, "--ms", 200)
+
+        def is_discarded():
+            status = regions.status(AWAY)
+            return not status["isFilled"] and "hasFallback" not in status
+        until("the former copy is given up", is_discarded, 120, context=regions.context)
+        away.command("fault", "heal")
+        regions.wait_same()
+    finally:
+        away.down()
+        shutil.rmtree(saved)
+        subprocess.run(["cp", "-a", storage, saved], check=True)
+        subprocess.run(["umount", storage], check=True)
+        saved.replace(storage)
+    away.up()
+    regions.wait_primary(HOME)
 
 
 @pytest.mark.long

@@ -112,12 +112,14 @@ extension Supervisor {
     func makeRoomForReseeds() throws {
         let fallbacks = try setup.metadata.fallbacks()
         guard !fallbacks.isEmpty else { return }
-        let full = processes().values.flatMap(\.nodes).count { $0.freeBytes ?? .max < Self.reseedRoomBytes }
+        let answers = processes().values
+        let full = answers.flatMap(\.nodes).count { $0.freeBytes ?? .max < Self.reseedRoomBytes }
         guard full > Membership.copies - Membership.writeQuorum else { return }
         for cluster in fallbacks {
             // While no copy is under way, the primary may be lost and the fallback be all that is left.
-            guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status, writer.phase == .creating,
-                writer.volume != "\(cluster.volume)", writer.driver?.vdl ?? 0 > Self.begunReseedBytes
+            guard let writer = answers.flatMap(\.instances).first(where: { $0.id == cluster.writer }),
+                writer.phase == .creating, writer.volume != "\(cluster.volume)",
+                writer.driver?.vdl ?? 0 > Self.begunReseedBytes
             else { continue }
             logger.warning(
                 "the disks are nearly full: discarding a cluster's data from before its reseed",
