@@ -84,13 +84,14 @@ public final class MySQLStatementRegistry {
     }
 
     func add(_ text: ByteBuffer, under settings: MySQLSettings, effects: MySQLEffects) -> MySQLSharedStatement {
-        if let known = find(text, under: settings) { return known }
+        let key = settings.parsingKey
+        if let known = known[Key(settings: key, text: text)] { return known }
         if known.count >= MySQLStatementRegistry.capacity || bytes >= MySQLStatementRegistry.bytesMost { forgetAll() }
         // Copy, because a slice would keep the whole read buffer alive.
         let copy = ByteBuffer(bytes: text.readableBytesView)
         let made = MySQLSharedStatement(
-            text: copy, database: settings.content.database, parsingKey: settings.parsingKey, effects: effects)
-        known[Key(settings: settings.parsingKey, text: copy)] = made
+            text: copy, database: settings.content.database, parsingKey: key, effects: effects)
+        known[Key(settings: key, text: copy)] = made
         bytes += copy.readableBytes
         return made
     }

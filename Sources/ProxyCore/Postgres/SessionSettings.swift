@@ -89,7 +89,14 @@ public final class SessionSettings: Sendable, Equatable {
     /// search path is set first, as other values may name objects on it.
     public func script(from applied: SessionSettings) -> String {
         var statements: [String] = []
-        func order(_ name: String) -> Int { ["search_path": -1, "session_authorization": 1, "role": 2][name] ?? 0 }
+        func order(_ name: String) -> Int {
+            switch name {
+            case "search_path": -1
+            case "session_authorization": 1
+            case "role": 2
+            default: 0
+            }
+        }
         func sorted(_ names: some Sequence<String>) -> [String] {
             names.sorted { (order($0), $0) < (order($1), $1) }
         }
