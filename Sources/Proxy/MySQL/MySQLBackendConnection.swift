@@ -169,8 +169,6 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
         } else {
             fail(.lost("the proxy received an invalid or unsupported message from the server"))
         }
-        // The messages that arrived with the invalid one are lost, and the client would wait for them.
-        client?.close()
     }
 
     override func failed(_ text: String) { fail(.lost(text)) }

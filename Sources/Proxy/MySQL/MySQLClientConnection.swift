@@ -514,6 +514,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         error.message += " (the proxy cannot know whether the statement took effect)"
         var out = RelayOutput()
         let loss = session.backendLost(error, toClient: &out)
+        if connection.isGarbled { return close() }
         if let bytes = out.take() { write(bytes, flush: true) }
         switch loss {
         case .fatal: close()

@@ -37,6 +37,9 @@ class ServerConnection: RelayEnd {
     final var cancelsUnderWay = 0
     final var releaseDeferred = false
     final var isSpoiled = false
+    /// The server has violated the protocol. The messages that arrived with the invalid one are lost, so the client
+    /// cannot continue.
+    final private(set) var isGarbled = false
     final var ticksLent: Int64 = 0
     final private(set) var usesTLS = false
     /// Bytes received during the login and not yet parsed.
@@ -112,6 +115,7 @@ class ServerConnection: RelayEnd {
             group.logger.warning(
                 "backend violated the protocol",
                 metadata: ["error": "\(error)", "target": "\(target)"])
+            isGarbled = true
             violated(error)
         }
     }

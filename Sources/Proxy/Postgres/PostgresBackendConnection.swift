@@ -83,8 +83,6 @@ final class PostgresBackendConnection: ServerConnection, PooledBackend {
 
     override func violated(_ error: any Error) {
         fail(.fatal("08P01", "the proxy received an invalid or unsupported message from the server"))
-        // The messages that arrived with the invalid one are lost, and the client would wait for them.
-        client?.close()
     }
 
     override func failed(_ text: String) { fail(.fatal("08006", text)) }

@@ -471,6 +471,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         error.detail = "The session remains open, but it is not known whether the statement took effect."
         var out = RelayOutput()
         let loss = session.backendLost(error, toClient: &out)
+        if connection.isGarbled { return close() }
         if let bytes = out.take() { write(bytes, flush: true) }
         switch loss {
         case .fatal:
