@@ -489,6 +489,16 @@ def test_temporary_tables_that_are_hard_to_detect(maria, text):
     assert maria.no_pins()
 
 
+@pytest.mark.parametrize("variable", ["profiling", *(["require_row_format"] if IS_MYSQL else [])])
+def test_a_variable_that_the_next_client_cannot_undo_pins(maria, variable):
+    with maria.connect() as c:
+        run(c, f"SET {variable} = 1", "DO 'private'")
+        assert len(maria.pins()) == 1
+    assert maria.no_pins()
+    assert seen_by_others(maria, f"SELECT @@{variable}") == {0}
+    assert seen_by_others(maria, "SELECT COUNT(*) FROM information_schema.profiling") == {0}
+
+
 def test_a_role_does_not_outlive_its_client(maria):
     maria.primary.run("CREATE ROLE clerk", "GRANT clerk TO app@'%'")
     with maria.connect() as c:

@@ -132,6 +132,14 @@ def test_set_config_and_do_blocks_are_detected_by_querying_the_server(cluster):
     assert cluster.no_pins()
 
 
+def test_the_trigram_threshold_of_set_limit_stays_with_its_client(cluster):
+    with cluster.connect() as c:
+        c.execute("CREATE EXTENSION IF NOT EXISTS pg_trgm")
+        c.execute("SELECT set_limit(0.75)")
+        assert seen_by_others(cluster, "pg_trgm.similarity_threshold") <= {"", "0.3"}
+        assert c.execute("SELECT show_limit()").fetchone()[0] == 0.75
+
+
 def test_startup_parameters_and_options(cluster):
     c = cluster.connect(options="-c statement_timeout=4321 -c my.flag=on", application_name="conformance")
     for _ in range(3):
