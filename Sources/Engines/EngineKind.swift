@@ -121,7 +121,7 @@ extension EngineKind {
         case .postgres:
             // postgresql.org/docs/15/hot-standby.html, "Administrator's Overview".
             [
-                "max_connections": 100, "max_worker_processes": 8, "max_wal_senders": 20,
+                "max_connections": 100, "max_worker_processes": 8, "max_wal_senders": PostgresConfiguration.walSenders,
                 "max_prepared_transactions": 0, "max_locks_per_transaction": 64,
             ]
         case .mariadb: [:]

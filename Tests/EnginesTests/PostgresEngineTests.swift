@@ -136,6 +136,12 @@ import Testing
         }
     }
 
+    @Test(arguments: [("10", "replica", nil), ("35", "logical", "35"), ("0", "minimal", "0")])
+    func `readers keep enough WAL senders`(asked: String, level: String, kept: String?) {
+        let configuration = PostgresConfiguration(overrides: ["max_wal_senders": asked, "wal_level": level])
+        #expect(configuration.overrides["max_wal_senders"] == kept)
+    }
+
     @Test(arguments: [false, true])
     func `members of a global cluster log what a reseed depends on`(isGlobal: Bool) throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"

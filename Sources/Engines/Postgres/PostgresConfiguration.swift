@@ -22,6 +22,12 @@ package struct PostgresConfiguration: Sendable {
         tokenMethod: String? = nil, gathersCommits: Bool = false
     ) {
         self.overrides = overrides
+        // Aurora's readers need no WAL senders, so values that suit it would leave ours unable to follow the writer.
+        if let senders = overrides["max_wal_senders"].flatMap({ Int($0) }), senders < Self.walSenders,
+            overrides["wal_level"]?.lowercased() != "minimal"
+        {
+            self.overrides["max_wal_senders"] = nil
+        }
         self.replication = replication
         self.name = name
         self.gathersCommits = gathersCommits
@@ -30,6 +36,9 @@ package struct PostgresConfiguration: Sendable {
     }
 
     private typealias Setting = ReasonedSetting
+
+    /// The default and minimum of `max_wal_senders`.
+    static let walSenders = 20
 
     private static let pinnedSettings = [
         Setting(
@@ -108,7 +117,7 @@ package struct PostgresConfiguration: Sendable {
 
     /// For an instance of a cluster that can have readers.
     private static let replicationSettings = [
-        Setting(name: "max_wal_senders", value: "20", reason: "a cluster has up to fifteen readers"),
+        Setting(name: "max_wal_senders", value: "\(walSenders)", reason: "a cluster has up to fifteen readers"),
         Setting(
             name: "wal_keep_size", value: "256MB",
             reason: "a reader that falls further behind is remounted, which costs no more than catching up"),
