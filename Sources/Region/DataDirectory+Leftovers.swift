@@ -29,6 +29,13 @@ extension DataDirectory {
         for mount in (try? processes(.mount)) ?? [] where FileLock.isAbandoned(lock(of: mount)) { removeMount(mount) }
     }
 
+    /// Whether a mount has been given this directory. It may not have put anything there yet.
+    func hasMount(in path: String) throws -> Bool {
+        guard let identity = FileIdentity(path) else { return false }
+        let mounts = try processes(.mount).compactMap { try? RoleConfiguration.load(configuration($0)) }
+        return mounts.flatMap(\.instances).contains { FileIdentity($0.directory) == identity }
+    }
+
     /// Removes all of a mount's local files, and kills its engine if that is still running.
     func removeMount(_ role: String) {
         // Unreadable settings come from another version of borealis.

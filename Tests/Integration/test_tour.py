@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tour: up, use, down, up again; what `status --json` promises; and one-line errors for what users get wrong."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -222,6 +223,18 @@ def test_a_mount_accepts_a_private_directory(region):
     (path / "lost+found").mkdir()  # as on a disk of its own
     with region.opened(arguments=["--directory", path]):
         assert (path / "volume").exists()
+
+
+def test_one_of_several_mounts_gets_their_directory(region):
+    def attempt(_):
+        try:
+            return stack.enter_context(region.opened(arguments=["--directory", region.directory.parent / "wanted"]))
+        except AssertionError as error:
+            assert "another `volume open` uses" in str(error)
+
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(4) as threads:
+        [url] = filter(None, list(threads.map(attempt, range(4))))
+        psycopg.connect(url).close()
 
 
 def test_the_next_mount_cleans_up_after_a_killed_one(region):

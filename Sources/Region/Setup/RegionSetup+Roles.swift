@@ -62,6 +62,9 @@ extension RegionSetup {
         if let cluster = try metadata.cluster(record.cluster), let obstacle = keyObstacle(to: cluster) {
             throw obstacle
         }
+        guard try !directory.hasMount(in: path) else {
+            throw RegionError("another `volume open` uses \(path)", remedy: "choose another --directory")
+        }
         try DataDirectory.checkUnused(path)
         try DataDirectory.checkCharacters(of: path, option: "--directory")
         var settings = try instance(record)
