@@ -94,18 +94,22 @@ class Cluster(Proxied):
             c.execute("CREATE DATABASE app OWNER app")
         self.servers.append(self.primary)
         if standby:
-            self.standby = Server(directory / "standby")
-            run(BIN / "pg_basebackup", "-d", f"host=127.0.0.1 port={self.primary.port} user=postgres password=pw",
-                "-D", self.standby.data, "-R", "-c", "fast")
-            self.standby.configure()
-            self.standby.start()
-            self.servers.append(self.standby)
+            self.standby = self.add_standby("standby")
         self.configure("POSTGRESQL", "postgres", """
       - {name: postgres, password: pw}
       - {name: app, password: app}
       - {name: old, password: old, method: POSTGRES_MD5}
 """, f"max_connections: {pool}, connection_borrow_timeout_seconds: {borrow}")
         self.start_proxy()
+
+    def add_standby(self, name):
+        standby = Server(self.directory / name)
+        run(BIN / "pg_basebackup", "-d", f"host=127.0.0.1 port={self.primary.port} user=postgres password=pw",
+            "-D", standby.data, "-R", "-c", "fast")
+        standby.configure()
+        standby.start()
+        self.servers.append(standby)
+        return standby
 
     def refused(self, error):
         return "Connection refused" in str(error)

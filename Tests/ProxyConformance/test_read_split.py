@@ -116,6 +116,45 @@ def test_pipelined_reads_and_writes_keep_their_order(pair):
     assert [cursor.fetchone()[0] for cursor in cursors] == list(range(1, 21))
 
 
+def test_a_retried_batch_runs_the_statements_that_it_named(pair):
+    """A reader refuses an unlogged table."""
+    with split(pair) as c:
+        c.execute("CREATE UNLOGGED TABLE fleeting AS SELECT 'second' AS word")
+        assert until(lambda: port_of(c) == pair.standby.port, 10)
+        wire = c.pgconn
+        wire.prepare(b"", b"SELECT 'first'")
+        wire.nonblocking = 0
+        wire.enter_pipeline_mode()
+        wire.send_query_prepared(b"", None)
+        wire.send_query_params(b"TABLE fleeting", None)
+        wire.pipeline_sync()
+        results = [wire.get_result() for _ in range(5)]
+        wire.exit_pipeline_mode()
+        assert [results[n].get_value(0, 0) for n in (0, 2)] == [b"first", b"second"]
+
+
+@pytest.mark.long
+def test_a_reader_that_is_ahead_on_a_former_timeline_gets_no_reads(failover_cluster):
+    cluster = failover_cluster
+    ahead = cluster.add_standby("ahead")
+    target = f"targets:\n      - {{host: 127.0.0.1, port: {ahead.port}}}\n"
+    with cluster.connect() as c:
+        c.execute("CREATE TABLE counter AS SELECT 0 AS n")
+    with split(cluster) as c:
+        c.execute("UPDATE counter SET n = 0")
+        assert until(lambda: port_of(c) == cluster.standby.port, 10)
+        cluster.reconfigure(cluster.config.read_text().replace("targets:\n", target))
+        cluster.standby.stop()
+        c.execute("CREATE TABLE lost AS SELECT generate_series(1, 5000)")
+        assert until(lambda: port_of(c) == ahead.port, 10)
+        cluster.primary.kill()
+        cluster.standby.start()
+        cluster.standby.promote()
+        for n in range(1, 4):
+            c.execute(f"UPDATE counter SET n = {n}")
+            assert c.execute("TABLE counter").fetchone() == (n,)
+
+
 def test_connections_opened_in_advance_close_with_their_clients(pair):
     cluster, text = pair, pair.config.read_text()
     cluster.reload_proxy(text.replace("pool: {", "pool: {min_connections: 1, connection_age_seconds: 1, "))
@@ -264,6 +303,20 @@ def test_mariadb_sessions_read_every_kind_of_own_write(maria_routines, kind):
             cluster.replica.run("START SLAVE")
         if not cluster.pins():
             assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10, pause=0)
+
+
+def test_mariadb_sessions_read_what_made_their_write_unnecessary(maria_routines):
+    cluster = maria_routines
+    cluster.primary.run("DELETE FROM app.own", "INSERT INTO app.own VALUES (1)")
+    cluster.wait_for_replica()
+    with maria_split(cluster) as c:
+        assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)
+        # Unlike stopping the replica, this does not make the proxy avoid it.
+        with cluster.replica.connect() as replica:
+            replica.cursor().execute("LOCK TABLES app.own READ")
+            cluster.primary.run("DELETE FROM app.own")
+            assert c.cursor().execute("DELETE FROM own") == 0
+            assert cluster.value(c, "SELECT COUNT(*) FROM app.own") == 0
 
 
 def test_mariadb_sessions_read_a_write_that_was_not_reported(maria_routines):

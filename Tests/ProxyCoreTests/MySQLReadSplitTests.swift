@@ -83,6 +83,7 @@ import Testing
         "SELECT LAST_INSERT_ID()", "SELECT CONNECTION_ID()", "SELECT @@server_id", "SELECT @a := 1",
         "SELECT NEXTVAL(s)", "SELECT 1; SELECT 2", "SHOW TABLES", "BEGIN", "SELECT GET_LOCK('a', 1)",
         "SELECT f()", "SELECT `f`()", "SELECT shop.count(1)", "SELECT PREVIOUS VALUE FOR s",
+        "SELECT * FROM information_schema.PROCESSLIST", "SELECT * FROM `performance_schema`.threads",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {
         guard case .backend = try need(session(text)) else {
@@ -151,6 +152,24 @@ import Testing
             return
         }
         #expect(String(buffer: bytes).hasSuffix("SET SESSION TRANSACTION READ ONLY"))
+    }
+
+    /// The response to SET STATEMENT may report the GTID of another client's earlier write.
+    @Test(arguments: [("UPDATE t SET a = a", nil), ("SET STATEMENT max_statement_time = 9 FOR DELETE FROM t", "0-1-4")])
+    func `the writer is asked for its position after a write without its own GTID`(text: String, gtid: String?) throws {
+        let (session, writer) = (session(text), backend())
+        _ = try need(session)
+        _ = session.link(writer)
+        _ = try sent(session)
+        var (out, unchanged) = (RelayOutput(), ByteBuffer())
+        MySQLOK(status: .autocommit).write(to: &unchanged)
+        let ready = try writer.receive(gtid.map(written) ?? wire([unchanged]), toClient: &out)
+        guard case .sendInternal = session.advance(ready, toClient: &out) else {
+            Issue.record("the writer was not asked")
+            return
+        }
+        _ = session.advance(try writer.receive(row("0-1-5"), toClient: &out), toClient: &out)
+        #expect(session.position == "0-1-5")
     }
 
     @Test(arguments: [("0", true), ("-1", false)])

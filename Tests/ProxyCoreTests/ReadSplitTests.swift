@@ -47,7 +47,7 @@ import Testing
         "WITH a AS (DELETE FROM t RETURNING 1) TABLE a",
         "SELECT nextval('s')", "SELECT pg_terminate_backend(1)", "SELECT pg_catalog.pg_advisory_lock(1)",
         "SELECT \"f\"(1)", "BEGIN", "SELECT count(f(1))", "SELECT mine.count(1)", "SELECT 1 AS a, f /* */ (1)",
-        "SELECT last_value FROM s", "TABLE pg_stat_activity",
+        "SELECT last_value FROM s", "TABLE pg_stat_activity", "TABLE pg_prepared_xacts", "TABLE \"pg_locks\"",
         "SELECT 1; SELECT 2", "SHOW work_mem", "EXPLAIN SELECT 1", "SELECT set_config('a.b', 'c', false)",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {

@@ -285,7 +285,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             var toBackend = RelayOutput()
             var toClient = RelayOutput()
             let need: MySQLClientSession.Need
-            session.hasReaders = group.hasReaders
+            session.hasReaders = group.hasFollowers
             do {
                 need = try session.advanceFront(toBackend: &toBackend, toClient: &toClient)
             } catch {

@@ -304,11 +304,13 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     // MARK: Opening
 
+    private var usableReaders: [ProxyConfiguration.Address] { key.isSplit ? group.followers : group.readers }
+
     private func isWanted(_ target: ProxyConfiguration.Address) -> Bool {
         guard group.topology.targets.contains(target), !group.topology.silent.contains(target) else { return false }
         switch key.role {
         case .readWrite: return group.topology.writer.map { $0 == target } ?? !group.topology.contains(target)
-        case .readOnly: return group.topology.members.isEmpty || group.readers.contains(target)
+        case .readOnly: return group.topology.members.isEmpty || usableReaders.contains(target)
         }
     }
 
@@ -320,7 +322,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var candidates: [ProxyConfiguration.Address] {
         switch key.role {
         case .readWrite: return group.topology.writer.map { [$0] } ?? []
-        case .readOnly: return group.readers.sorted { group.connectionCount($0) < group.connectionCount($1) }
+        case .readOnly: return usableReaders.sorted { group.connectionCount($0) < group.connectionCount($1) }
         }
     }
 
@@ -547,7 +549,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         leaveSilent()
         retryAt = 0
         failures = 0
-        if key.isSplit, !group.hasReaders { dismissAll(nil) }
+        if key.isSplit, !group.hasFollowers { dismissAll(nil) }
         openMore(Uptime.now())
     }
 

@@ -107,6 +107,7 @@ struct TopologyAnswer {
     var isEpoch = false
     /// The reader has replayed all the log it received, and is no longer streaming.
     var isCutOff = false
+    var isStreaming = true
 }
 
 /// A client connection, as the pool sees it.

@@ -160,10 +160,11 @@ extension PostgresBackendConnection {
 
     var topologyAnswer: TopologyAnswer? {
         guard let row = session?.internalRows.first, row.count == 5, session?.internalError == nil else { return nil }
-        let caughtUp = row[3] == "t"
+        let (caughtUp, isStreaming) = (row[3] == "t", row[4] == "t")
         return TopologyAnswer(
-            isWriter: row[0] == "f", lagSeconds: caughtUp && row[4] == "t" ? 0 : row[1].flatMap { Double($0) } ?? 0,
-            generation: row[2].flatMap { Int($0) } ?? 0, isEpoch: true, isCutOff: caughtUp && row[4] != "t")
+            isWriter: row[0] == "f", lagSeconds: caughtUp && isStreaming ? 0 : row[1].flatMap { Double($0) } ?? 0,
+            generation: row[2].flatMap { Int($0) } ?? 0, isEpoch: true, isCutOff: caughtUp && !isStreaming,
+            isStreaming: isStreaming)
     }
 }
 

@@ -308,7 +308,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
 
     private func demand(_ session: PostgresClientSession) {
         var out = RelayOutput()
-        session.hasReaders = group.hasReaders
+        session.hasReaders = group.hasFollowers
         do {
             let need = try session.need(&out)
             if let bytes = out.take() {

@@ -12,7 +12,9 @@ final class GroupContext {
     private(set) var topology = Topology()
     /// Readers whose lag is within bounds.
     private(set) var readers: [ProxyConfiguration.Address] = []
-    var hasReaders: Bool { !readers.isEmpty }
+    /// Those that may get split reads.
+    private(set) var followers: [ProxyConfiguration.Address] = []
+    var hasFollowers: Bool { !followers.isEmpty }
     private(set) var pools: [PoolKey: any ConnectionPool] = [:]
     /// Results of connection attempts, by target and pool role.
     private var attempts: [MetricsSnapshot.Place: ProxyMetrics] = [:]
@@ -78,10 +80,12 @@ final class GroupContext {
             topology.writer != self.topology.writer || topology.targets != self.topology.targets
             || topology.members.map(\.target) != self.topology.members.map(\.target)
         let readers = topology.readers(maximumLag: configuration.pool.maxReplicaLagSeconds)
-        let readersChanged = readers != self.readers
+        let followers = topology.followers(maximumLag: configuration.pool.maxReplicaLagSeconds)
+        let readersChanged = readers != self.readers || followers != self.followers
         let silentChanged = topology.silent != self.topology.silent
         self.topology = topology
         self.readers = readers
+        self.followers = followers
         guard membersChanged || readersChanged || silentChanged else { return }
         for pool in Array(pools.values) { pool.topologyChanged() }
     }

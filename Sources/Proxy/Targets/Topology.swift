@@ -6,6 +6,7 @@ struct Topology: Sendable, Equatable {
         var target: ProxyConfiguration.Address
         var isWriter: Bool
         var lagSeconds: Double
+        var isStreaming: Bool
     }
 
     /// All targets, whether or not they answer.
@@ -19,6 +20,14 @@ struct Topology: Sendable, Equatable {
 
     func readers(maximumLag: Double) -> [ProxyConfiguration.Address] {
         members.filter { !$0.isWriter && $0.lagSeconds <= maximumLag }.map(\.target)
+    }
+
+    /// The readers whose log positions can be compared with the writer's. One that does not stream may have gone
+    /// further on the timeline of an earlier writer.
+    func followers(maximumLag: Double) -> [ProxyConfiguration.Address] {
+        readers(maximumLag: maximumLag).filter { reader in
+            writer == nil || members.contains { $0.target == reader && $0.isStreaming }
+        }
     }
 
     func contains(_ target: ProxyConfiguration.Address) -> Bool { members.contains { $0.target == target } }

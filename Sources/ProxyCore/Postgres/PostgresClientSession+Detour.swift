@@ -37,6 +37,8 @@ extension PostgresClientSession {
                     statements.find(input, from: body, to: nameEnd) == nil,
                     isRead(input, from: nameEnd + 1, to: textEnd)
                 else { return nil }
+                // A retry could not use the unnamed statement that this one replaces.
+                if name.isEmpty, parsed[name] == nil, index > input.readerIndex { return nil }
                 parsed[name] = true
             case FrontendMessage.bind:
                 guard let portalEnd = input.indexOfZero(from: body, limit: limit),

@@ -9,10 +9,14 @@ enum ReadText {
     private static let writingWords: [StaticString] = ["into", "update", "share", "insert", "delete", "merge", "lock"]
     /// Views of the particular server, and a sequence's columns, which are ahead on a reader.
     private static let postgresPrefixes: [StaticString] = [
-        "pg_stat_", "pg_statio_", "pg_locks", "pg_replication_", "pg_sequences", "last_value", "is_called",
+        "pg_stat_", "pg_statio_", "pg_locks", "pg_replication_", "pg_prepared_", "pg_settings", "pg_sequences",
+        "last_value", "is_called",
     ]
-    /// A session's last value of a sequence, without parentheses.
-    private static let mysqlWords: [StaticString] = ["previous", "currval"]
+    /// A session's last value of a sequence, without parentheses, and views of the particular server.
+    private static let mysqlWords: [StaticString] = [
+        "previous", "currval", "performance_schema", "processlist", "global_status", "innodb_trx", "innodb_locks",
+        "innodb_lock_waits",
+    ]
 
     static func isRead(postgres text: UnsafeRawBufferPointer, backslashes: Bool) -> Bool {
         var scanner = PostgresScanner(text, backslashes: backslashes)
@@ -27,11 +31,11 @@ enum ReadText {
             case .end: return true
             case .symbol(UInt8(ascii: ";")): return scanner.next() == .end
             case .symbol(let symbol): guard calls.allows(symbol, in: scanner) else { return false }
-            case .word:
+            case .word, .quotedName:
                 if spells(scanner, range, writingWords) { return false }
-                if postgresPrefixes.contains(where: { scanner.begins(range, $0) }) { return false }
+                let name = token == .word ? range : range.dropFirst().dropLast()
+                if postgresPrefixes.contains(where: { scanner.begins(name, $0) }) { return false }
                 calls.note(name: range)
-            case .quotedName: calls.note(name: range)
             case .string, .number: calls.noteValue()
             }
         }
@@ -49,12 +53,10 @@ enum ReadText {
             case .end: return true
             case .symbol(UInt8(ascii: ";")): return scanner.next() == .end
             case .symbol(let symbol): guard calls.allows(symbol, in: scanner) else { return false }
-            case .word:
-                if spells(scanner, scanner.token, writingWords) || spells(scanner, scanner.token, mysqlWords) {
-                    return false
-                }
+            case .word, .quotedName:
+                let name = token == .word ? scanner.token : scanner.token.dropFirst().dropLast()
+                if spells(scanner, scanner.token, writingWords) || spells(scanner, name, mysqlWords) { return false }
                 calls.note(name: scanner.token)
-            case .quotedName: calls.note(name: scanner.token)
             case .systemVariable, .assign: return false
             case .string, .number, .userVariable: calls.noteValue()
             }
