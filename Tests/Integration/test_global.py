@@ -435,3 +435,95 @@ def test_a_seed_in_progress_starts_again_after_a_failover(make_region):
             assert follow(new, 1) == second, "a repeated command changes nothing"
             with new.accept()[0]:
                 until("the partial copy is erased", lambda: not list(region.directory.glob(f"storage/*/*/{first}")), 60)
+
+
+@pytest.fixture
+def fresh(make_region):
+    """Regions of one test's own, not yet with a global cluster."""
+    regions = Regions(make_region, Committer, first_range=4)
+    regions.introduce()
+    return regions
+
+
+def request_switchover(regions, asked):
+    regions.rds[asked].switchover_global_cluster(
+        GlobalClusterIdentifier="world", TargetDbClusterIdentifier=regions.arn(AWAY))
+
+
+def is_connected(regions):
+    """Whether the primary's region takes its secondary for replicating."""
+    return all(m["SynchronizationStatus"] == "connected" for m in regions.describe(HOME)["GlobalClusterMembers"])
+
+
+@pytest.mark.long
+def test_a_secondary_whose_key_is_disabled_is_no_target(fresh):
+    rds, kms, engine = fresh.rds[AWAY], fresh.by_name[AWAY].aws("kms"), "aurora-postgresql"
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    fresh.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier="demo")
+    until("the other region lists the global cluster", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
+    rds.create_db_cluster(
+        DBClusterIdentifier="far", Engine=engine, GlobalClusterIdentifier="world", StorageEncrypted=True, KmsKeyId=key)
+    fresh.add_instance(AWAY, 1, engine)
+    fresh.wait_primary(HOME)
+    kms.disable_key(KeyId=key)
+    for call in rds.switchover_global_cluster, rds.failover_global_cluster:
+        with pytest.raises(rds.exceptions.ClientError, match="KMSKeyNotAccessibleFault"):
+            call(GlobalClusterIdentifier="world", TargetDbClusterIdentifier=fresh.arn(AWAY))
+    assert fresh.describe(HOME)["Status"] == "available"
+    kms.enable_key(KeyId=key)
+    fresh.switch_over(AWAY)
+
+
+@pytest.mark.long
+def test_the_proxy_target_of_a_secondary_is_read_only(fresh):
+    fresh.spread("aurora-postgresql")
+    rds = fresh.rds[AWAY]
+    rds.create_db_proxy(
+        DBProxyName="front", EngineFamily="POSTGRESQL", RoleArn="arn:aws:iam::123456789012:role/proxy",
+        VpcSubnetIds=["subnet-0a", "subnet-0b"])
+    rds.register_db_proxy_targets(DBProxyName="front", DBClusterIdentifiers=["far"])
+
+    def roles():
+        targets = rds.describe_db_proxy_targets(DBProxyName="front")["Targets"]
+        return [target["Role"] for target in targets if target["Type"] == "RDS_INSTANCE"]
+    assert roles() == ["READ_ONLY"]
+    fresh.switch_over(AWAY)
+    assert roles() == ["READ_WRITE"]
+
+
+@pytest.mark.long
+def test_a_secondary_that_is_losing_its_last_instance_is_no_target(fresh):
+    """The switchover would block writes until it is cancelled."""
+    fresh.spread("aurora-postgresql")
+    fresh.rds[AWAY].delete_db_instance(DBInstanceIdentifier="far-1")
+    with pytest.raises(fresh.rds[AWAY].exceptions.ClientError, match="not currently replicating|no available instance"):
+        request_switchover(fresh, AWAY)
+    until("the primary's region knows", lambda: not is_connected(fresh), 30)
+    with pytest.raises(fresh.rds[HOME].exceptions.ClientError, match="not currently replicating"):
+        request_switchover(fresh, HOME)
+
+
+@pytest.mark.long
+def test_a_cancelled_switchover_cannot_be_retried_until_its_target_replays_again(fresh):
+    """A retry could take the former end of the log for the final one."""
+    with fresh.connect(HOME) as connection:
+        connection.execute(TABLE)
+    fresh.spread("aurora-postgresql")
+    with fresh.connect(AWAY) as secondary:
+        [(replayer,)] = secondary.execute("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'")
+    os.kill(replayer, signal.SIGSTOP)
+    try:
+        fresh.begin_switchover(AWAY)
+        until("its target knows", lambda: fresh.describe(AWAY)["Status"] != "available", 30)
+        with pytest.raises(fresh.rds[AWAY].exceptions.InvalidDBClusterStateFault, match="during a switchover"):
+            fresh.rds[AWAY].delete_db_instance(DBInstanceIdentifier="far-1")
+        until("the switchover is cancelled", lambda: fresh.describe(HOME)["Status"] == "available", 120, 0.01)
+        with pytest.raises(fresh.rds[HOME].exceptions.ClientError, match="not currently replicating"):
+            request_switchover(fresh, HOME)
+    finally:
+        os.kill(replayer, signal.SIGCONT)
+    committer = fresh.commit()
+    fresh.switch_over(AWAY)
+    committer.stop()
+    with fresh.connect(AWAY) as connection:
+        assert set(committer.acknowledged) <= set(Committer.numbers(connection))

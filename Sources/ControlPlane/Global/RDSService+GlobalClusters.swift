@@ -244,8 +244,18 @@ extension RDSService {
     private func switchOver(_ input: Input) async throws -> AWSValue {
         let global = try named(input)
         let target = try member(input.required("TargetDbClusterIdentifier"), of: global)
-        if target.region == account.region { try await checkKey(of: cluster(target.cluster, in: state)) }
+        if target.region == account.region {
+            try await checkKey(of: cluster(target.cluster, in: state))
+            // The primary's region may not know yet, and would block writes until it gives up.
+            try checkHasInstance(target.cluster, in: state)
+        }
         return try await answer(.switchOver(to: target.region), about: global)
+    }
+
+    private func checkHasInstance(_ cluster: String, in state: DesiredState) throws {
+        guard state.clusters[cluster]?.status == .available,
+            state.members(of: cluster).contains(where: { ![.deleting, .incompatibleParameters].contains($0.status) })
+        else { throw invalidCluster("DB cluster \(cluster) has no available instance.") }
     }
 
     private func failOverGlobalCluster(_ input: Input) async throws -> AWSValue {
@@ -278,13 +288,7 @@ extension RDSService {
             guard state.clusters[target.cluster]?.globalCluster == current.id else {
                 throw invalidCluster("DB cluster \(target.cluster) is standalone: remove it from \(global.name).")
             }
-            guard state.clusters[target.cluster]?.status == .available,
-                state.members(of: target.cluster).contains(where: {
-                    ![.deleting, .incompatibleParameters].contains($0.status)
-                })
-            else {
-                throw invalidCluster("DB cluster \(target.cluster) has no available instance.")
-            }
+            try checkHasInstance(target.cluster, in: state)
             let isFilled = found?.isFilled != false && state.clusters[target.cluster]?.isUnfilled != true
             guard isFilled || found?.hasFallback == true else {
                 throw invalidCluster("DB cluster \(target.cluster) has no complete copy of the primary cluster.")

@@ -377,6 +377,11 @@ extension RDSService {
                     "The last instance of \(cluster.id) cannot be deleted while the cluster is \(cluster.status.rawValue)."
                 )
             }
+            if heirs.isEmpty, let global = state.globalCluster(listing: cluster, in: account.region),
+                global.isHandingOver, global.transition?.to == account.region
+            {
+                throw invalidCluster("The last instance of \(cluster.id) cannot be deleted during a switchover to it.")
+            }
             // A writer must fail over first, which is impossible while the cluster is stopping, stopped or starting.
             guard
                 heirs.isEmpty || !state.isWriter(record, of: cluster)

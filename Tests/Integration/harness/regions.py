@@ -15,11 +15,11 @@ CLUSTERS = {HOME: "demo", AWAY: "far", THIRD: "farther"}
 class Regions:
     """`committer` is the class of the engine's `Committer`."""
 
-    def __init__(self, make_region, committer, names=(HOME, AWAY)):
+    def __init__(self, make_region, committer, names=(HOME, AWAY), first_range=0):
         if os.geteuid() != 0:
             pytest.skip("needs root to add address ranges to this machine")
         self.by_name, self.rds, self.committer = {}, {}, committer
-        for number, name in enumerate(names):
+        for number, name in enumerate(names, first_range):
             network = f"10.{214 + os.getpid() // 250 % 8}.{os.getpid() % 250}.{16 + 16 * number}/28"
             self.by_name[name] = region = make_region(arguments=["--api-port", free_port()])
             region.up("--network", network, "--region-name", name, *(["--no-demo"] if name != HOME else []))
