@@ -307,7 +307,7 @@ package final class VolumeBackup: Sendable {
     private func copy(
         _ group: GroupID, upTo end: LSN, in upload: Upload, _ segment: inout ArchivedSegment, sent: (UInt64) -> Void
     ) throws {
-        var failures = 0
+        var failures: [any Error] = []
         while true {
             let copy = try upload.reader.copy(group, reaching: end)
             var hasRead = false
@@ -323,7 +323,7 @@ package final class VolumeBackup: Sendable {
                     try check(owner: upload.owner)
                     try catalog.store.put(BackupCatalog.name(volume, group, layer: number), file: file)
                     sent(bytes)
-                    failures = 0
+                    failures = []
                     return bytes
                 }
             } catch {
@@ -331,8 +331,8 @@ package final class VolumeBackup: Sendable {
                 if !hasRead, upload.reader.avoid(copy.node) { continue }
                 // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry
                 // skips the layers already uploaded.
-                failures += 1
-                guard failures < Self.attempts else { throw error }
+                failures.append(error)
+                guard failures.count < Self.attempts else { throw failures[0] }
             }
         }
     }

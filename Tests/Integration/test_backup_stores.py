@@ -226,6 +226,26 @@ def test_a_slow_upload_is_not_given_up(backed_up_through):
 
 
 @pytest.mark.long
+def test_a_failed_upload_is_reported_although_the_bucket_then_refuses_everything(backed_up_through):
+    s3, is_broken = create_backend_app("s3"), threading.Event()
+
+    @werkzeug.Request.application
+    def breaking(request):
+        content = request.get_data()
+        if request.method == "PUT" and "/layer-" in request.path:
+            is_broken.set()
+            return werkzeug.Response("<Error><Code>QuotaExceeded</Code></Error>", 403)
+        if is_broken.is_set():
+            return werkzeug.Response("<Error><Code>AllAccessDisabled</Code></Error>", 403)
+        return werkzeug.Response.from_app(s3, {**request.environ, "wsgi.input": io.BytesIO(content)}, buffered=True)
+
+    region = backed_up_through("breaking", s3, breaking)
+    region.command("backup", "create", "first", "--timeout", 20, check=False)
+    region.wait_logged("region", "a backup failed")
+    assert region.has_logged("QuotaExceeded")
+
+
+@pytest.mark.long
 def test_a_deleted_copy_does_not_come_back(backed_up_through):
     """The control plane dies while a copy waits for the bucket. Its successor deletes the copy."""
     s3 = create_backend_app("s3")
