@@ -419,3 +419,24 @@ def test_three_nodes_lose_their_layers_but_not_the_journal(make_region, seed, cr
         bank.check()
     region.wait_caught_up()
     assert json.loads(region.command("volume", "verify", "--json").stdout.splitlines()[-1])["isSound"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_writer", [False, True])
+def test_a_replacement_without_a_write_quorum_names_the_nodes_to_start(make_region, tmp_path, has_writer):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    if not has_writer:
+        until("the instance is gone", lambda: region.perform("removeInstance", instance="demo-1"))
+        region.wait("no writer is listed", lambda s: not s["clusters"][0].get("writer"))
+    region.fault("kill-az", "c")
+    region.fault("kill-node", "b1")
+    region.wait_nodes("down", ["b1", "c1", "c2"])
+    said = tmp_path / "said"
+    line = [BOREALIS, "volume", "replace", "b1", "--data", str(region.directory)]
+    with said.open("w") as file, subprocess.Popen(line, stdout=file, stderr=file, stdin=subprocess.DEVNULL) as command:
+        try:
+            until("it names them", lambda: "start c1 or c2" in said.read_text(), 60, context=said.read_text)
+        finally:
+            command.kill()
+            region.heal()

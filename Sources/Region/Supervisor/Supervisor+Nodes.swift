@@ -27,14 +27,16 @@ extension Supervisor {
         try setup.saveRoles()
         nodeCommands.signal()
         var (last, surveyed) = ("", ContinuousClock.now)
+        var obstacle: String?
         while let joining = try setup.metadata.nodes().first(where: { $0.id == new && $0.state == .joining }) {
             guard joining.replaces == old else { break }
             // A node that did not answer before may turn out to be lost.
             if !command.undo, surveyed.duration(to: .now) > .milliseconds(Self.quietMilliseconds) {
                 try regainWriteQuorum(by: try RoleConfiguration.node(command.node), emit: emit)
+                obstacle = missingQuorum(besides: old)
                 surveyed = .now
             }
-            let text = progress(of: joining, replacing: old)
+            let text = progress(of: joining, replacing: old, obstacle: obstacle)
             if text != last, !emit(.progress(text)) { break }
             last = text
             usleep(100_000)
@@ -356,9 +358,9 @@ extension Supervisor {
     }
 
     /// A short description of a replacement's progress.
-    private func progress(of new: NodeRecord, replacing old: NodeID) -> String {
+    private func progress(of new: NodeRecord, replacing old: NodeID, obstacle: String?) -> String {
         let waiting = (try? pending(new.id, instances())) ?? []
-        let trouble = replacementTrouble.withLock { $0 }.map { "; \(missingQuorum(besides: old) ?? $0)" } ?? ""
+        let trouble = (obstacle ?? replacementTrouble.withLock { $0 }).map { "; \($0)" } ?? ""
         guard !waiting.isEmpty else { return "\(new.id) is replacing \(old)\(trouble)" }
         let more = waiting.count > 4 ? " and \(waiting.count - 4) more" : ""
         return
