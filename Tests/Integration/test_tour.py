@@ -225,6 +225,19 @@ def test_a_mount_accepts_a_private_directory(region):
         assert (path / "volume").exists()
 
 
+@pytest.mark.long
+def test_a_command_stops_waiting_for_a_cluster_that_is_stopped(make_region):
+    """The setting keeps the reader from accepting connections."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        command = threads.submit(region.command, "instance", "add", "--set", "restore_command=sleep 600", check=False)
+        region.wait("the reader is listed", lambda status: status["clusters"][0]["readers"])
+        for instance in "demo-2", "demo-1":
+            assert region.perform("ensureInstance", cluster="demo", instance=instance, isRunning=False)
+        assert "was stopped before it accepted connections" in command.result().stderr
+
+
 def test_one_of_several_mounts_gets_their_directory(region):
     def attempt(_):
         try:

@@ -59,17 +59,23 @@ struct ClusterTarget: ParsableArguments {
     /// Like `follow`, until a cluster that has got a new volume accepts connections.
     func followUntilReady(_ cluster: String) throws -> StatusReport.Cluster? {
         try follow(cluster) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
-            guard let now = try region.clusters().first(where: { $0.id == cluster }) else {
-                throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
-            }
-            // A writer that is to start again is listed, even while its state is `stopped`.
-            if now.status == .stopped, now.writer == nil {
-                throw RegionError(
-                    "\(cluster) was stopped before it accepted connections",
-                    remedy: "the operation continues when it starts: see `aws rds start-db-cluster`")
-            }
+            let now = try awaited(cluster)
             return (now.isReady ? now : nil, "\(cluster): \(now.progress)", now.status == .failed)
         }
+    }
+
+    /// A cluster's status. Throws if there is no point in waiting for it.
+    private func awaited(_ cluster: String) throws -> StatusReport.Cluster {
+        guard let now = try region.clusters().first(where: { $0.id == cluster }) else {
+            throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
+        }
+        // A writer that is to start again is listed, even while its state is `stopped`.
+        if now.status == .stopped, now.writer == nil {
+            throw RegionError(
+                "\(cluster) was stopped before it accepted connections",
+                remedy: "the operation continues when it starts: see `aws rds start-db-cluster`")
+        }
+        return now
     }
 
     /// Polls the status until `look` returns a result.
@@ -80,8 +86,7 @@ struct ClusterTarget: ParsableArguments {
         let end = ContinuousClock.now + .seconds(timeout)
         let pacer = StatusPacer()
         while ContinuousClock.now < end {
-            let found = try region.clusters().first { $0.id == cluster }
-            if let found, let result = try look(found) { return result }
+            if let result = try look(awaited(cluster)) { return result }
             pacer.pause()
         }
         guard timeout == 0 else {
