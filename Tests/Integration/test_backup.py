@@ -449,6 +449,17 @@ def test_lost_objects_are_reported_and_uploaded_again(make_region):
 
 
 @pytest.mark.long
+def test_a_restore_that_keeps_failing_ends_at_its_timeout(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "damaged")
+    layer = max(region.directory.glob("backups/vol-*/g*/layer-*"), key=lambda path: path.stat().st_size)
+    layer.write_bytes(bytes(layer.stat().st_size))
+    with pytest.raises(Failed, match="has made no progress"):
+        region.command("backup", "restore", "copy", "--snapshot", "damaged", "--timeout", 8, timeout=90)
+
+
+@pytest.mark.long
 def test_a_restore_spreads_a_large_file_over_protection_groups(make_region):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

@@ -486,6 +486,18 @@ def test_an_engine_that_hangs_when_stopped_during_startup_is_killed(recovering):
 
 
 @pytest.mark.long
+def test_the_log_of_an_engine_that_is_not_serving_is_rotated(recovering):
+    _, log, frozen = recovering
+    try:
+        with log.open("a") as file:
+            file.write("noise\n" * (3 << 20))
+        until("the log is rotated", lambda: log.stat().st_size < 16 << 20, 30)
+        assert "redo starts" in log.with_suffix(".log.1").read_text()
+    finally:
+        kill(frozen, signal.SIGCONT)
+
+
+@pytest.mark.long
 def test_a_writer_that_was_stopped_during_crash_recovery_takes_writes_again(recovering):
     """PostgreSQL then records the same state as a standby does."""
     region, log, frozen = recovering

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster's administrator can run programs under the engine's account, but cannot reach other clusters that way."""
 
+import base64
+import contextlib
+import json
 import os
 import pathlib
 import pwd
@@ -8,7 +11,9 @@ import socket
 
 import psycopg
 import pytest
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from harness.cluster import remove
 from harness.region import until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root has an account for each cluster")
@@ -101,6 +106,22 @@ def test_root_does_not_follow_an_administrators_links(region):
     region.wait_engine(other_than=pid)
 
 
+def test_root_does_not_read_a_foreign_file_through_a_linked_directory(region):
+    """The status repeats the eighth line of postmaster.pid."""
+    private, volume = region.directory / "private", region.directory / "instances/demo-1/volume"
+    private.mkdir(0o700)
+    (private / "postmaster.pid").write_text("secret\n" * 8)
+    data = (volume / "pgdata").rename(volume / "away")
+    (volume / "pgdata").symlink_to(private)
+    try:
+        reason = until("the instance reads the file", lambda: writer(region, "demo").get("reason"), 30)
+    finally:
+        (volume / "pgdata").unlink()
+        data.rename(volume / "pgdata")
+    assert "secret" not in reason, reason
+    region.wait_available()
+
+
 def test_engines_change_their_account_and_keep_data_and_logs(region):
     """As with a region of an older version, whose engines all ran under the package's account."""
     log = region.directory / "instances/demo-1/engine/postgres.log"
@@ -115,3 +136,29 @@ def test_engines_change_their_account_and_keep_data_and_logs(region):
         [endpoint] = (endpoint["url"] for endpoint in region.cluster()["endpoints"] if endpoint["kind"] == "writer")
         with psycopg.connect(endpoint, connect_timeout=20) as connection:
             assert connection.execute("SELECT word FROM kept").fetchone() == ("quince",)
+
+
+def is_in_memory(pid, secret):
+    with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
+        for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
+            start, end = (int(address, 16) for address in line.split()[0].split("-"))
+            with contextlib.suppress(OSError):
+                if " rw-p " in line and end - start <= 1 << 30:
+                    if secret in os.pread(memory.fileno(), end - start, start):
+                        return True
+    return False
+
+
+@pytest.mark.long
+def test_storage_forgets_the_data_key_of_a_deleted_cluster(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    [master] = json.loads((region.directory / "keys/keyring.json").read_text())["versions"]
+    [entry] = json.loads((region.directory / "run/storage-a.json").read_text())["keys"]
+    sealed, context = base64.b64decode(entry["wrapped"]["sealed"]), f"volume {entry['volume']}".encode()
+    key = AESGCM(base64.b64decode(master["key"])).decrypt(sealed[:12], sealed[12:], context)
+    storage = region.process("storage-a")
+    assert is_in_memory(storage, key)
+    remove(region, "demo")
+    until("the key is forgotten", lambda: not is_in_memory(storage, key), 60, 1)
+    assert region.process("storage-a") == storage

@@ -28,6 +28,7 @@ from harness.region import Region, free_port, is_alive, until
     (["--host", "d=10.0.2.10"], "--host"),
     (["--host", "b=10.0.2.10"], "--address"),
     (["--group-bytes", "1K"], "group-bytes"),
+    (["--cache-bytes", "512"], "add a unit"),
     (["--set", "fsync=off"], "fsync"),
     (["--set", "nonsense"], "nonsense"),
 ])

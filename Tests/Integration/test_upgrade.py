@@ -259,3 +259,17 @@ def test_a_region_that_lacks_a_clusters_version_says_so(region, older, newer):
         region.up("--pg-bin", older.binaries)
     region.up()
     check(region, newer)
+
+
+@pytest.mark.long
+def test_a_users_transaction_timeout_does_not_end_the_sessions_of_the_instance(make_region, newer):
+    if newer.major < 17:
+        pytest.skip("transaction_timeout came with PostgreSQL 17")
+    region = make_region(arguments=["--no-api", "--pg-bin", newer.binaries])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("ALTER ROLE ALL SET transaction_timeout = '1ms'")
+    region.command("instance", "add")
+    wait_all(region, 2)
+    for log in region.directory.glob("instances/*/engine/postgres.log"):
+        assert "transaction timeout" not in log.read_text()

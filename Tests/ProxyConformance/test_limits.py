@@ -348,3 +348,27 @@ def test_idle_backends_make_room_on_a_server_that_is_full_below_the_limit(cluste
                 stack.enter_context(cluster.connect(port=cluster.primary.port))
         with cluster.connect(user="old", password="old") as other:
             assert other.execute("SELECT current_user").fetchone() == ("old",)
+
+
+@pytest.mark.long
+def test_a_full_server_is_recognized_in_another_language(failover_cluster, monkeypatch):
+    cluster = failover_cluster
+    locale = ["localedef", "-i", "de_DE", "-f", "UTF-8", cluster.directory / "de_DE.UTF-8"]
+    if subprocess.run(locale, timeout=120).returncode != 0:
+        pytest.skip("needs Debian's locales package")
+    cluster.primary.stop()
+    with open(cluster.primary.data / "postgresql.conf", "a") as settings:
+        settings.write("lc_messages = 'de_DE.UTF-8'\nmax_connections = 20\n")
+    monkeypatch.setenv("LOCPATH", str(cluster.directory))
+    cluster.primary.start()
+    cluster.restart_proxy()
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.connect()) for _ in range(4)]
+        for statement in ("BEGIN", "SELECT 1", "COMMIT"):
+            for c in clients:
+                c.execute(statement)
+        with pytest.raises(psycopg.OperationalError, match="Verbindungen"):
+            while True:
+                stack.enter_context(cluster.connect(port=cluster.primary.port))
+        with cluster.connect(user="old", password="old") as other:
+            assert other.execute("SELECT current_user").fetchone() == ("old",)

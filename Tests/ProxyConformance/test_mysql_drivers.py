@@ -307,6 +307,15 @@ def test_logins(maria):
         maria.connect(user="clear", password="wrong")
 
 
+def test_a_refused_login_makes_the_proxy_check_databases_again(maria):
+    maria.primary.run("CREATE DATABASE fleeting", "GRANT ALL ON fleeting.* TO app@'%'")
+    maria.connect(database="fleeting").close()
+    maria.primary.run("DROP DATABASE fleeting", "REVOKE ALL ON fleeting.* FROM app@'%'")
+    for database in "nonesuch", "fleeting":
+        with pytest.raises(pymysql.err.OperationalError, match=database):
+            maria.connect(database=database)
+
+
 @pytest.mark.skipif(not HAS_ED25519, reason="auth_ed25519.so is in Debian's mariadb-server, which is not installed")
 def test_the_server_asks_for_ed25519(maria):
     with maria.connect(user="ed", password="a longer password than thirty-two bytes") as c:
