@@ -42,7 +42,10 @@ extension Fault {
     struct KillZone: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "kill-az", abstract: "Take down an availability zone until `fault heal`.",
-            discussion: "Kills the zone's storage nodes and instances. A cluster's only instance is spared.")
+            discussion: """
+                Kills the zone's storage nodes and instances. A cluster's only instance is spared, and so is one that \
+                starts later.
+                """)
         @Argument(help: "The zone: a, b or c.") var zone: String
         @OptionGroup var target: FaultTarget
         var command: FaultCommand { FaultCommand(.killAZ, zone: zone) }
