@@ -26,7 +26,11 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
     }
 
     static func noInstance(in cluster: String) -> RegionError {
-        RegionError("\(cluster) has no instance", remedy: "add one with `borealis instance add --cluster \(cluster)`")
+        RegionError("\(cluster) has no instance", remedy: firstInstanceRemedy(cluster))
+    }
+
+    package static func firstInstanceRemedy(_ cluster: String) -> String {
+        "start it with `aws rds create-db-instance`, or without the API `borealis instance add --cluster \(cluster)`"
     }
 
     /// The error for starting on a data directory that a supervisor holds. `pid` is nil if the lock file names none.

@@ -12,7 +12,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from conftest import PASSWORD, lasting, running
-from harness.region import is_alive, kill, moment, until
+from harness.region import free_port, is_alive, kill, moment, until
 from test_resources import refused
 
 
@@ -426,11 +426,15 @@ def test_stop_and_start(api, postgres):
 def test_rename_and_modify(api, postgres):
     other = api.name()
     resource = api.cluster(postgres)["DbClusterResourceId"]
+    api.rds.create_db_cluster_snapshot(DBClusterIdentifier=postgres, DBClusterSnapshotIdentifier=other)
+    api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=other)
     api.rds.modify_db_cluster(DBClusterIdentifier=postgres, NewDBClusterIdentifier=other, ApplyImmediately=True)
     api.wait("db_cluster_available", DBClusterIdentifier=other)
     refused(api.rds.describe_db_clusters, "DBClusterNotFoundFault", DBClusterIdentifier=postgres)
     assert api.cluster(other)["DbClusterResourceId"] == resource
     assert api.instance(f"{postgres}-1")["DBClusterIdentifier"] == other
+    snapshot = api.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=other)["DBClusterSnapshot"]
+    assert snapshot["DBClusterIdentifier"] == other
     assert ask(api, other, "SELECT 1") == 1
     api.rds.modify_db_cluster(
         DBClusterIdentifier=other, NewDBClusterIdentifier=postgres, BackupRetentionPeriod=7, ApplyImmediately=True)
@@ -443,6 +447,27 @@ def test_rename_and_modify(api, postgres):
     instance = api.instance(f"{postgres}-1")
     assert instance["DBInstanceClass"] == "db.r6g.large"
     assert instance["PendingModifiedValues"]["DBInstanceClass"] == "db.t4g.medium"
+
+
+@pytest.mark.long
+def test_new_instances_and_clusters_avoid_the_names_that_a_rename_has_taken():
+    with running("--no-demo") as api:
+        region = api.region
+        for new in "demo", "shop":
+            old = api.create()
+            api.rds.modify_db_instance(
+                DBInstanceIdentifier=f"{old}-1", NewDBInstanceIdentifier=f"{new}-2", ApplyImmediately=True)
+            api.wait("db_instance_available", DBInstanceIdentifier=f"{new}-2")
+        api.rds.modify_db_cluster(DBClusterIdentifier=old, NewDBClusterIdentifier="demo-my", ApplyImmediately=True)
+        api.wait("db_cluster_available", DBClusterIdentifier="demo-my")
+        api.create(cluster="shop")
+        assert region.command("instance", "add", "--cluster", "shop").stdout.startswith("shop-3 ")
+        region.down()
+        region.command("up", "--detach", "--demo", "--engine", "postgres", "--port", free_port(), "--readers", 1)
+        assert ["demo-1", "demo-3"] in [cluster["instances"] for cluster in region.status()["clusters"]]
+        region.down()
+        result = region.command("up", "--detach", "--demo", "--engine", "mariadb", check=False)
+        assert "the cluster demo-my already exists" in result.stderr
 
 
 @pytest.mark.long

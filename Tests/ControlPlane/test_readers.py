@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
+from conftest import PASSWORD
 from harness.region import kill, until
 from test_endpoints import ask, connect, wait_endpoint
 from test_resources import refused
@@ -281,6 +282,15 @@ def test_failover_prefers_another_zone(api):
     wait_settled(api, name)
     assert f"Started same AZ failover to DB instance: {new}" in api.messages(name, "db-cluster")
     api.delete(name)
+
+
+def test_the_command_line_adds_no_writer_that_would_lack_the_clusters_parameters(api):
+    name = api.name()
+    api.rds.create_db_cluster(
+        DBClusterIdentifier=name, Engine="aurora-postgresql", MasterUsername="app", MasterUserPassword=PASSWORD)
+    api.wait("db_cluster_available", DBClusterIdentifier=name)
+    assert "create-db-instance" in api.region.command("instance", "add", "--cluster", name, check=False).stderr
+    api.rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
 
 
 @pytest.mark.long

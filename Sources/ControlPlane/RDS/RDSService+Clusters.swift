@@ -448,6 +448,10 @@ extension RDSService {
         for endpoint in state.endpoints.values where endpoint.cluster == old {
             state.endpoints[endpoint.id]?.cluster = id
         }
+        // Or they would be listed for the next cluster that takes the old name.
+        for snapshot in state.snapshots.values where snapshot.cluster.resourceID == record.resourceID {
+            state.snapshots[snapshot.id]?.cluster.id = id
+        }
         state.clusters[old] = nil
         record.id = id
         if let secret = record.masterSecret {

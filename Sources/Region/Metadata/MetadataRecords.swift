@@ -235,7 +235,7 @@ package struct GroupRecord: Sendable, Equatable {
 extension ClusterRecord {
     func checkIsFilled() throws {
         guard state == .available else {
-            throw RegionError("\(id) is still being created", remedy: "wait until it is available")
+            throw RegionError("\(id) is still being created", remedy: "wait until an instance of it is available")
         }
     }
 }

@@ -83,6 +83,11 @@ extension RegionSetup {
         return zones.first { !down.contains($0) } ?? zones[0]
     }
 
+    /// Whether an instance has this name, here or in the API, which would not adopt a second one.
+    func isInstanceName(_ name: String) throws -> Bool {
+        try metadata.instances().contains { $0.id == name || $0.apiName == name }
+    }
+
     /// Adds any missing requested readers to the clusters of `up`.
     func addReaders(to kinds: [EngineKind]) throws {
         guard let wanted = options.readers else { return }
@@ -92,7 +97,7 @@ extension RegionSetup {
             while members.count <= wanted {
                 let id = "\(cluster.id)-\(number)"
                 number += 1
-                guard try !metadata.instances().contains(where: { $0.id == id }) else { continue }
+                guard try !isInstanceName(id) else { continue }
                 var record = InstanceRecord(id: id, cluster: cluster.id)
                 try completeNewInstance(&record)
                 try metadata.save(record)

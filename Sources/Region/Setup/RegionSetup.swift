@@ -308,10 +308,10 @@ struct RegionSetup {
             id = cluster.id
         } else {
             id = RegionDefaults.cluster + (isAlone && !known.contains { !$0.isManaged } ? "" : kind.clusterSuffix)
-            guard !known.contains(where: { $0.id == id }) else {
+            guard !known.contains(where: { $0.id == id || $0.apiName == id }) else {
                 throw RegionError("the cluster \(id) already exists", remedy: "skip the demo cluster with --no-demo")
             }
-            guard try !metadata.instances().contains(where: { $0.id == "\(id)-1" }) else {
+            guard try !isInstanceName("\(id)-1") else {
                 throw RegionError("the instance \(id)-1 already exists", remedy: "skip the demo cluster with --no-demo")
             }
             try directory.checkSocketPaths(instance: "\(id)-1", port: port(kind, isAlone) ?? kind.defaultPort)

@@ -10,9 +10,11 @@ extension Supervisor {
     func place(of command: VolumeCommand) throws -> VolumeExport.Place {
         // Only the control plane exports for a replica.
         let id = try command.isForReplica == true ? clusterID(command.cluster) : clusterID(typed: command.cluster)
-        guard let cluster = try setup.metadata.cluster(id), cluster.state == .available,
-            let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume })
-        else { throw RegionError("\(id) is still being created", remedy: "wait until it is available") }
+        let cluster = try cluster(id)
+        try cluster.checkIsFilled()
+        guard let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume }) else {
+            throw RegionError("the metadata refers to an unknown volume", remedy: "restore it from a backup")
+        }
         if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
         let lsn = try command.at ?? (command.isForReplica == true ? startPoint(of: cluster) : newestPoint(of: cluster))
         return VolumeExport.Place(

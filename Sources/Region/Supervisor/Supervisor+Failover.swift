@@ -52,8 +52,9 @@ extension Supervisor {
         // A requested failover does not wait until a reader is known to reach the storage nodes.
         guard let target = policy.candidate ?? policy.ranked.first else {
             try checkHasWriter(cluster)
+            let name = ClusterChoice.label(id, apiName: cluster.apiName)
             throw RegionError(
-                command.instance.map { "\($0) does not accept connections" } ?? "\(id) has no available reader",
+                command.instance.map { "\($0) does not accept connections" } ?? "\(name) has no available reader",
                 remedy: "add one with `borealis instance add`, or wait until it is available")
         }
         try failOver(cluster, to: target.id, reason: command.reason ?? "it was requested", isPlanned: true)

@@ -127,7 +127,7 @@ struct BackupCommand: ParsableCommand {
                     ? try ["name": name, "state": "creating"].printJSON()
                     : print("\(name) is being created, unless the region stops first: see `borealis backup list`")
             }
-            target.json ? try made.printJSON() : print("\(name) contains \(cluster.id) as of \(text(made.time))")
+            target.json ? try made.printJSON() : print("\(name) contains \(cluster.label) as of \(text(made.time))")
         }
     }
 

@@ -48,10 +48,10 @@ struct Failover: ParsableCommand {
                 cluster: found.id, from: found.writer?.id, to: new, milliseconds: url == nil ? nil : milliseconds
             ).printJSON()
         }
-        guard let url else { return print("\(new) is becoming the writer of \(found.id): see `borealis status`") }
-        print(
-            "\(new) is the writer of \(found.id) after \(milliseconds) ms, at the same address:\n  \(ClientLine.text(for: url))"
-        )
+        let (writer, name) = (found.label(ofInstance: new), found.label)
+        guard let url else { return print("\(writer) is becoming the writer of \(name): see `borealis status`") }
+        print("\(writer) is the writer of \(name) after \(milliseconds) ms, at the same address:")
+        print("  \(ClientLine.text(for: url))")
     }
 
     private struct Report: Encodable {

@@ -17,7 +17,7 @@ extension Instance {
     struct Add: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
-            abstract: "Add a reader to a cluster, or a writer if it has none.",
+            abstract: "Add a reader to a cluster, or in a region without the API its first instance.",
             discussion:
                 "Readers share the cluster's volume, so the cost of adding one does not depend on the volume's size.")
 
@@ -54,7 +54,13 @@ extension Instance {
         func run() throws {
             let report = try target.region.supervisorStatus()
             let cluster = try report.cluster(typed: target.cluster)
-            let name = id ?? Self.freeName(cluster)
+            // A reader gets its cluster's parameters from the writer. Otherwise only the API has them.
+            if cluster.instances == [], report.processes.contains(where: { $0.role == ControlConfiguration.role }) {
+                throw RegionError(
+                    "\(cluster.label) has no instance, and one added this way would ignore its parameter group",
+                    remedy: "use `aws rds create-db-instance`")
+            }
+            let name = id ?? Self.freeName(in: cluster, among: report.clusters)
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
             }
@@ -104,8 +110,8 @@ extension Instance {
             var milliseconds: Int?
         }
 
-        private static func freeName(_ cluster: StatusReport.Cluster) -> String {
-            let taken = Set(cluster.instances ?? []).union((cluster.instanceAPINames ?? [:]).values)
+        private static func freeName(in cluster: StatusReport.Cluster, among all: [StatusReport.Cluster]) -> String {
+            let taken = Set(all.flatMap { ($0.instances ?? []) + ($0.instanceAPINames ?? [:]).values })
             var number = 1
             while taken.contains("\(cluster.id)-\(number)") { number += 1 }
             return "\(cluster.id)-\(number)"

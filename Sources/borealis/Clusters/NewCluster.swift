@@ -36,7 +36,7 @@ struct NewCluster: ParsableArguments {
         let clusters = try target.region.clusters()
         if let known = clusters.first(where: { $0.id == name }) {
             // An interrupted command may have created it without its instance.
-            let finish = known.instances == [] ? ", or start it with `borealis instance add --cluster \(name)`" : ""
+            let finish = known.instances == [] ? ", or \(RegionError.firstInstanceRemedy(name))" : ""
             throw RegionError("cluster \(name) already exists", remedy: "choose another name\(finish)")
         }
         // The API would never adopt the new cluster, and `--cluster` would refuse the name for both.
