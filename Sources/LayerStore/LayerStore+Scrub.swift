@@ -44,8 +44,8 @@ package struct ScrubReport: Sendable {
 
 extension LayerStore {
     /// Reads about `bytesMax` bytes from the disk (bypassing caches, as far as the kernel allows) and authenticates
-    /// them, in order of the layers' numbers. A layer that is damaged as a whole is quarantined; a damaged chunk fails
-    /// by itself whenever it is needed.
+    /// them, in order of the layers' numbers. A layer with a wrong header or index is quarantined; a damaged chunk
+    /// fails by itself whenever it is needed.
     package func scrub(from start: ScrubPosition, bytesMax: UInt64) -> ScrubReport {
         var report = ScrubReport()
         let layers = current.all.filter { $0.layer.number >= start.layer }.sorted { $0.layer.number < $1.layer.number }
@@ -93,7 +93,8 @@ extension LayerStore {
             guard error.shortage == nil else { return nil }
             // A compaction may have removed it meanwhile.
             guard current.all.contains(where: { $0.layer.number == live.layer.number }) else { return nil }
-            live.file.quarantine("\(error)")
+            // An I/O error may pass. If it has hit all copies, as on one disk, no peer could replace them.
+            if case .damaged = error { live.file.quarantine("\(error)") }
             return "\(error)"
         }
     }

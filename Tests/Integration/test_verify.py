@@ -88,6 +88,14 @@ def test_a_damaged_layer_is_found_and_repaired(region):
         assert connection.execute("SELECT count(*), count(DISTINCT body) FROM ballast").fetchone() == (30000, 30000)
 
 
+@pytest.mark.long
+def test_six_copies_that_are_damaged_in_different_places_heal(region):
+    for node in NODES:
+        region.fault("corrupt", node, "--blocks", "1")
+    assert verify(region)[1]["damagedLayers"] > 0
+    becomes_sound(region)
+
+
 def test_a_damaged_journal_is_found_and_repaired(region):
     with region.connect() as connection:
         connection.execute("CREATE TABLE IF NOT EXISTS late (i int)")

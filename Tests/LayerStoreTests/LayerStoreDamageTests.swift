@@ -211,6 +211,35 @@ import VolumeModel
         withExtendedLifetime(importer) {}
     }
 
+    @Test(arguments: [false, true])
+    func `two damaged twins make a sound copy, unless both lack the same chunk`(isSameChunk: Bool) throws {
+        let (origin, scratch) = (Scratch(), Scratch())
+        let (peer, log, tail) = try prepared(origin.path)
+        let (store, _, _) = try prepared(scratch.path)
+        let name = try "/layer-" + #require(store.layers.first { $0.kind == .delta }).number.paddedHexadecimal
+        // The footer has the offset of the index, which follows the last chunk.
+        let file = ByteBuffer(bytes: try Data(contentsOf: URL(fileURLWithPath: origin.path + name)))
+        let end = try #require(file.getInteger(at: file.readableBytes - 24, endianness: .little, as: Int.self))
+        try flip(origin.path + name, at: end - 1)
+        try flip(scratch.path + name, at: isSameChunk ? end - 2 : 130)
+
+        let export = try peer.export()
+        let importer = try store.importer(export.description)
+        while let (layer, offset) = importer.wanted {
+            if let bytes = try? export.read(layer: layer, offset: offset, count: 1 << 20) {
+                try importer.append(bytes)
+            } else if try !importer.appendOwn(count: 1 << 20) {
+                break
+            }
+        }
+        #expect((importer.wanted != nil) == isSameChunk)
+        guard !isSameChunk else { return }
+        try importer.finish()
+        #expect(try store.scrub().isEmpty)
+        var random = Random(1)
+        for _ in 0..<40 { try LayerStoreModelTests.check(store, tail, log, at: log.position, &random, "mended") }
+    }
+
     @Test func `a segment imported from a peer returns the same data as the peer`() throws {
         let origin = Scratch()
         let (peer, log, tail) = try prepared(origin.path)

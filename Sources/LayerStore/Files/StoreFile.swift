@@ -21,6 +21,9 @@ final class StoreFile: Sendable {
     /// How long a change waits for a descriptor or for memory: this many pauses of 10 ms.
     private static let shortagePauses = 500
 
+    /// How often a call that is part of a read is repeated after an I/O error, which condemns the whole segment.
+    private static let readRetries = 2
+
     private let path: String
     private let descriptor: CInt
     private let disk: any Disk
@@ -42,12 +45,18 @@ final class StoreFile: Sendable {
         try disk.call("open", path) {
             let descriptor =
                 switch mode {
-                case .read, .directory: Glibc.open(path, O_RDONLY | O_CLOEXEC)
+                case .read, .directory: retrying { Glibc.open(path, O_RDONLY | O_CLOEXEC) }
                 case .create: Glibc.open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
                 case .direct: bx_open_direct(path, O_WRONLY | O_CLOEXEC)
                 }
             return descriptor < 0 ? nil : StoreFile(path, descriptor, disk)
         }
+    }
+
+    private static func retrying<Result: SignedInteger>(_ call: () -> Result) -> Result {
+        var result = call()
+        for _ in 0..<readRetries where result < 0 && errno == EIO { result = call() }
+        return result
     }
 
     private init(_ path: String, _ descriptor: CInt, _ disk: any Disk) {
@@ -62,23 +71,18 @@ final class StoreFile: Sendable {
         get throws(LayerStoreError) {
             try disk.call("fstat", path) { [self] in
                 var status = stat()
-                return fstat(descriptor, &status) == 0 ? UInt64(status.st_size) : nil
+                return Self.retrying { fstat(descriptor, &status) } == 0 ? UInt64(status.st_size) : nil
             }
         }
     }
 
-    /// Nil if the file is too short. An I/O error is retried, because it condemns the whole segment.
+    /// Nil if the file is too short.
     func read(at offset: UInt64, count: Int) throws(LayerStoreError) -> ByteBuffer? {
         let bytes: ByteBuffer = try disk.call("read", path) { [self] in
             var buffer = ByteBufferAllocator().buffer(capacity: count)
-            var retries = 2
             while case let done = buffer.readableBytes, done < count {
                 let read = buffer.withUnsafeMutableWritableBytes { space in
-                    pread(descriptor, space.baseAddress, count - done, off_t(offset) + off_t(done))
-                }
-                if read < 0, errno == EIO, retries > 0 {
-                    retries -= 1
-                    continue
+                    Self.retrying { pread(descriptor, space.baseAddress, count - done, off_t(offset) + off_t(done)) }
                 }
                 guard read > 0 else { return read == 0 ? buffer : nil }
                 buffer.moveWriterIndex(forwardBy: read)

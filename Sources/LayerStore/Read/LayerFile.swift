@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import Glibc
 internal import Keyring
 internal import LayerCore
 internal import NIOCore
@@ -90,7 +89,8 @@ final class LayerFile: Sendable {
         _ directory: StoreDirectory, _ layer: LayerDescriptor, _ identities: [SegmentID], _ sealer: Sealer
     ) throws(LayerStoreError) -> (rows: [LayerFormat.Row], writer: SegmentID, sealer: Sealer) {
         func damaged(_ what: String) -> LayerStoreError { .damaged(layer: layer.number, chunk: nil, what: what) }
-        let (file, length) = try openWithLength(directory, layer)
+        let file = try directory.open(LayerFormat.name(layer.number))
+        let length = try file.length
         guard length == layer.bytes, length >= UInt64(LayerFormat.headerBytes + LayerFormat.footerBytes) else {
             throw damaged("length \(length)")
         }
@@ -111,19 +111,6 @@ final class LayerFile: Sendable {
             let rows = LayerFormat.parseIndex(plain), rows.count == chunks
         else { throw damaged("index") }
         return (rows, writer, own)
-    }
-
-    /// Tries three times after an I/O error, like a read, because a failure condemns the layer.
-    private static func openWithLength(
-        _ directory: StoreDirectory, _ layer: LayerDescriptor, retries: Int = 2
-    ) throws(LayerStoreError) -> (StoreFile, UInt64) {
-        do {
-            let file = try directory.open(LayerFormat.name(layer.number))
-            return (file, try file.length)
-        } catch {
-            guard retries > 0, case .system(_, _, EIO) = error else { throw error }
-            return try openWithLength(directory, layer, retries: retries - 1)
-        }
     }
 
     // MARK: - Chunks

@@ -39,8 +39,9 @@ package final class SegmentExport: Sendable {
             timelineBase: set.timelineBase, layers: set.all.map(\.layer), streamBytes: lengths)
     }
 
-    /// A part of a layer's plain stream; shorter than `count` only at its end, empty beyond it.
-    /// - Throws: `damaged`; `badImport` if there is no such layer
+    /// A part of a layer's plain stream; shorter than `count` only at its end or before a chunk that cannot be read,
+    /// and empty beyond the end.
+    /// - Throws: `damaged` for the first chunk; `badImport` if there is no such layer
     package func read(layer number: UInt32, offset: UInt64, count: Int) throws -> ByteBuffer {
         guard let live = live[number], let offsets = offsets[number] else {
             throw LayerStoreError.badImport("no layer \(number)")
@@ -51,7 +52,11 @@ package final class SegmentExport: Sendable {
         let end = min(offset.addingReportingOverflow(UInt64(max(count, 0))).partialValue, offsets[offsets.count - 1])
         var index = (offsets.firstIndex { $0 > offset } ?? offsets.count) - 1
         while at < end, index < live.file.rows.count {
-            let chunk = try live.file.storedChunk(index)
+            let chunk: StoredChunk
+            do { chunk = try live.file.storedChunk(index) } catch {
+                guard at > offset else { throw error }
+                break
+            }
             var frame = ByteBuffer()
             frame.reserveCapacity(Self.frontBytes + chunk.bytes.readableBytes)
             frame.writeMultipleIntegers(

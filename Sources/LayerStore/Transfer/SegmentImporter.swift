@@ -7,7 +7,7 @@ internal import VolumeModel
 
 /// Replaces a segment's layers, all at once, by a peer's: for a new copy, and for one with damage.
 ///
-/// Nodes cut and compact on their own, so a single layer of a peer has no counterpart here; the whole set is exchanged.
+/// Nodes cut and compact on their own, so a peer's layer may have no counterpart here; the whole set is exchanged.
 /// Until `finish` returns, the old layers answer. Afterwards the layered LSN is the peer's.
 ///
 /// Used by one thread. Dropping it before `finish` removes what was received.
@@ -74,6 +74,23 @@ package final class SegmentImporter {
         self.writer = writer
         try stream.append(bytes) { try writer.append($0) }
         if received == description.streamBytes[index] { try endLayer() }
+    }
+
+    /// Continues from this segment's own layers, where the peer's are damaged. Nodes of one host have the same layers
+    /// as a rule (`LayerTwins`), so two damaged copies can make a sound one.
+    ///
+    /// - Returns: false unless this segment has the wanted layer too, and can read its next chunk
+    package func appendOwn(count: Int) throws -> Bool {
+        let (own, wanted) = (SegmentExport(store.current), description.layers[index])
+        let twin = zip(own.description.layers, own.description.streamBytes).first { layer, length in
+            layer.covers(wanted) && layer.points == wanted.points && layer.bytes == wanted.bytes
+                && length == description.streamBytes[index]
+        }
+        guard let twin, let bytes = try? own.read(layer: twin.0.number, offset: received, count: count) else {
+            return false
+        }
+        try append(bytes)
+        return true
     }
 
     private func endLayer() throws {

@@ -84,10 +84,14 @@ extension StorageHost {
         let importer = try segment.layers.importer(description)
         while let (layer, offset) = importer.wanted {
             guard !isStopping.load(ordering: .acquiring) else { throw CallFailure("the process is stopping") }
-            let bytes = try ask(
-                .layerContent(copy: copy, layer: layer, offset: offset, count: Self.copyBytes), of: node)
-            guard bytes.readableBytes > 0 else { throw CallFailure("the peer's layer \(layer) is too short") }
-            try importer.append(bytes)
+            do {
+                let bytes = try ask(
+                    .layerContent(copy: copy, layer: layer, offset: offset, count: Self.copyBytes), of: node)
+                guard bytes.readableBytes > 0 else { throw CallFailure("the peer's layer \(layer) is too short") }
+                try importer.append(bytes)
+            } catch let failure as CallFailure where failure.description.contains("is damaged") {
+                guard try importer.appendOwn(count: Int(Self.copyBytes)) else { throw failure }
+            }
         }
         try importer.finish()
         state.withLock { state in

@@ -38,11 +38,16 @@ extension StorageHost {
         return withExtendedLifetime(exports) { result }
     }
 
+    /// A segment that awaits repair. Its peers may be damaged too, and need its sound chunks.
+    private func damagedSegment(_ id: SegmentID) -> HostedSegment? {
+        state.withLock { $0.isReady(id.node) && $0.unrepaired.contains(id) ? $0.segments[id] : nil }
+    }
+
     func beginExport(_ id: SegmentID, atLeast: LSN) throws -> ByteBuffer {
         for _ in 0..<10 {
             // On a slow disk, one node after another would outlast the caller's patience on every attempt.
             cutLayers(id.groupKey, inParallel: true)
-            guard let segment = settledSegment(id) else { continue }
+            guard let segment = settledSegment(id) ?? damagedSegment(id) else { continue }
             let export = try segment.layers.export()
             let begun = releasingExports { state -> (UInt64, Floor)? in
                 // Layers are cut before the machine hears of it: only a moment when both agree will do.
