@@ -141,7 +141,9 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     bx_entry *entry = NULL;
     // With a name on each side, writes through the outer one would bypass the log.
     const bool is_linked = moves && !S_ISDIR(source.st.st_mode) && source.st.st_nlink > 1;
-    if (is_linked && (a.where == BX_VOLUME) != (b.where == BX_VOLUME)) status = cross("rename", from);
+    // A special file stays local, so the volume would keep what it replaces.
+    const bool hides = status == 0 && !recorded(&source) && b.where == BX_VOLUME && target.fd >= 0 && recorded(&target);
+    if (hides || (is_linked && (a.where == BX_VOLUME) != (b.where == BX_VOLUME))) status = cross("rename", from);
     else if (moves && a.where != BX_VOLUME) status = import(from_dir, from, &source, &b, &entry);
     else if (moves && b.where != BX_VOLUME) status = export(&source, &a, &entry);
     else if (moves) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);

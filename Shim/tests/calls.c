@@ -519,7 +519,9 @@ int main(int count, char **arguments) {
     // Special files stay local, and so does their removal.
     int s = socket(AF_UNIX, SOCK_STREAM, 0);
     struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "socket"};
-    MUST(bind(s, (struct sockaddr *)&address, sizeof address) == 0 && unlink("socket") == 0);
+    MUST(bind(s, (struct sockaddr *)&address, sizeof address) == 0);
+    FAILS(rename("socket", "back") < 0, EXDEV);
+    MUST(unlink("socket") == 0);
     close(s);
 
     // Relative names follow the current directory.
