@@ -59,9 +59,14 @@ package final class LocalKeyring: KeyProvider {
             if stored.hasAll(of: keys) { keys = stored }
             return try stored.material(of: key.masterKey, version: key.version)
         }
-        do {
+        func open(with master: SymmetricKey) throws -> SymmetricKey {
             let box = try AES.GCM.SealedBox(combined: key.sealed)
             return SymmetricKey(data: try AES.GCM.open(box, using: master, authenticating: Data(context.utf8)))
+        }
+        if let secret = try? open(with: master) { return secret }
+        do {
+            // A supervisor and its successor may each have made this version. The successor's file replaces the other.
+            return try open(with: Self.load(path).material(of: key.masterKey, version: key.version))
         } catch {
             throw KeyringError(
                 "cannot decrypt the wrapped key of \(context) with \(key.masterKey) version \(key.version)",

@@ -137,6 +137,20 @@ import Testing
         #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume") == key)
     }
 
+    @Test func `a version that two rings have made opens what either has sealed`() throws {
+        defer { clean() }
+        let deposed = try LocalKeyring(path: path, create: true)
+        let successor = try LocalKeyring(path: path, create: false)
+        let common = try Data(contentsOf: URL(fileURLWithPath: path))
+        #expect(try deposed.rotate() == 2)
+        let (own, ownWrapped) = try deposed.createDataKey(context: "volume", under: nil)
+        try PrivateFile.write(common, to: path)
+        #expect(try successor.rotate() == 2)
+        let (key, wrapped) = try successor.createDataKey(context: "volume", under: nil)
+        #expect(try deposed.unwrap(wrapped, context: "volume") == key)
+        #expect(try deposed.unwrap(ownWrapped, context: "volume") == own)
+    }
+
     @Test func `the error for an unusable key includes a remedy`() throws {
         defer { clean() }
         let ring = try LocalKeyring(path: path, create: true)
