@@ -4,6 +4,7 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import StorageNode
+internal import VolumeModel
 
 /// The running program itself.
 package enum Executable {
@@ -35,6 +36,7 @@ package enum DetachedStart {
     /// - Parameters:
     ///   - arguments: the `borealis` arguments for a foreground start
     ///   - isHost: return as soon as the process answers, since a host receives its commands later
+    ///   - isTakeover: do not wait for `StatusReport.strandedClusters`
     ///   - hasNewSettings: stop waiting once a writer has failed a few times, since it probably rejects them
     ///   - progress: called when the progress text changes
     /// - Returns: the first report in which everything is available
@@ -42,7 +44,7 @@ package enum DetachedStart {
     ///   then keeps trying.
     package static func run(
         directory: DataDirectory, arguments: [String], timeoutSeconds: Int, isHost: Bool = false,
-        hasNewSettings: Bool = false, progress: (String) -> Void
+        isTakeover: Bool = false, hasNewSettings: Bool = false, progress: (String) -> Void
     ) throws -> StatusReport {
         if let pid = FileLock.holder(directory.lock) { throw RegionError.isRunning(pid) }
         try directory.make()
@@ -64,6 +66,7 @@ package enum DetachedStart {
             let client = AdminClient(path: directory.regionSocket)
             if let report = try? client.send(AdminRequest(.status), timeoutSeconds: 10).region {
                 if isHost || report.host != nil || report.hasStarted { return report }
+                if isTakeover, report.withoutStrandedClusters.hasStarted { return report }
                 if hasNewSettings, let cluster = failures.failing(in: report) {
                     throw RegionError(
                         "\(cluster.id) does not start: \(cluster.reason ?? "see its log")",
@@ -113,6 +116,22 @@ private struct FailureWatch {
 extension StatusReport {
     /// Whether `borealis up` may stop waiting. A region without clusters waits for its storage.
     package var hasStarted: Bool { isAvailable && nodes.contains { $0.state == .up } }
+
+    /// The clusters that have instances only in the one zone that is down.
+    package var strandedClusters: [Cluster] {
+        let up = nodes.filter { $0.state == .up }
+        guard up.count >= Membership.writeQuorum else { return [] }
+        return clusters.filter { cluster in
+            !cluster.members.isEmpty && cluster.members.allSatisfy { member in !up.contains { $0.az == member.az } }
+        }
+    }
+
+    package var withoutStrandedClusters: StatusReport {
+        var report = self
+        let stranded = strandedClusters.map(\.id)
+        report.clusters.removeAll { stranded.contains($0.id) }
+        return report
+    }
 
     /// What the region is doing, in a few words.
     package var progressText: String {

@@ -138,7 +138,10 @@ struct Up: ParsableCommand {
         for cluster in report.clusters where cluster.status == .stopped {
             if let reason = cluster.reason { Terminal.note("cluster \(cluster.id) cannot start: \(reason)") }
         }
-        for (cluster, lines) in report.clientLines {
+        for cluster in machines.takeOver ? report.strandedClusters : [] {
+            Terminal.note("cluster \(cluster.label) waits for its machine: see `borealis status`")
+        }
+        for (cluster, lines) in (machines.takeOver ? report.withoutStrandedClusters : report).clientLines {
             print("cluster \(cluster) accepts connections:")
             for line in lines { print("  \(line)") }
         }
@@ -159,7 +162,7 @@ struct Up: ParsableCommand {
     private func startDetached() throws -> StatusReport {
         try DetachedStart.run(
             directory: region.directory, arguments: foregroundArguments, timeoutSeconds: timeout,
-            hasNewSettings: !clusters.settings.isEmpty
+            isTakeover: machines.takeOver, hasNewSettings: !clusters.settings.isEmpty
         ) { text in if !json { Terminal.note(text) } }
     }
 
