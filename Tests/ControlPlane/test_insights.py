@@ -8,6 +8,7 @@ import json
 
 import pytest
 
+from conftest import PASSWORD
 from harness.region import until
 from test_cloudwatch import SAMPLED, datapoints, of
 from test_clusters import ask, connect
@@ -134,3 +135,22 @@ def test_load_is_a_metric_and_sampling_is_not_counted_as_a_client(api, postgres)
         assert datapoints(watch, "DatabaseConnections", instance)[-1]["Average"] == 2
     links = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'borealis'"
     until("the sampling connection is closed", lambda: ask(api, postgres, links) == 1)
+
+
+@pytest.mark.parametrize("role", ["app", "stranger"])
+def test_a_session_cannot_hide_behind_the_application_name_of_the_region(api, postgres, role):
+    """`app` is the master user."""
+    with contextlib.closing(connect(api, postgres)) as holder, concurrent.futures.ThreadPoolExecutor() as pool:
+        holder.execute(f"CREATE ROLE stranger LOGIN PASSWORD $p${PASSWORD}$p$; SELECT pg_advisory_lock(1)")
+        try:
+            with contextlib.closing(connect(api, postgres, user=role, application_name="borealis")) as hidden:
+                done = pool.submit(hidden.execute, "SELECT pg_advisory_xact_lock(1)")
+                try:
+                    until("it waits", lambda: holder.execute("SELECT FROM pg_locks WHERE NOT granted").rowcount)
+                    top = api.region.command("top", "--cluster", postgres, "--seconds", 1, "--json")
+                finally:
+                    holder.execute("SELECT pg_advisory_unlock(1)")
+                    done.result()
+        finally:
+            holder.execute("DROP ROLE stranger")
+    assert {"name": "Lock:advisory", "load": 1} in json.loads(top.stdout)["waitEvents"]

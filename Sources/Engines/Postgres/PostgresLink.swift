@@ -152,7 +152,8 @@ package final class PostgresLink: EngineLink {
     }
 
     /// A condition on `pg_stat_activity` that leaves out the region's own sessions. Any user can take their name.
-    package static let isForeignSession = "(application_name, usename) IS DISTINCT FROM ('borealis', current_user)"
+    package static let isForeignSession =
+        "(application_name, usename, client_port) IS DISTINCT FROM ('borealis', current_user, -1)"
 
     package func users(besides readers: ReplicationAccount) throws -> Int {
         // A subscription has no worker while its publisher is down, and nothing would resume the cluster for it.
