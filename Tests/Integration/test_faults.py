@@ -186,6 +186,7 @@ def test_partition_below_quorum(region, bank):
     region.fault("partition", "b")
     region.fault("kill-node", "c2")
     waits_and_says_so(region, bank)
+    assert "3 of 6 copies are up" in region.command("status").stdout
     region.heal()
     bank.wait_for_commits(20)
 

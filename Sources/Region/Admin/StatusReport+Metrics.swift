@@ -68,10 +68,12 @@ extension StatusReport {
 }
 
 extension StatusReport {
-    /// The fewest copies that any protection group of a cluster has on running nodes. Nil until its volume is filled.
+    /// The fewest copies that any protection group of a cluster has on nodes that are up and not cut off. Nil until its
+    /// volume is filled.
     package func copiesUp(of cluster: Cluster) -> Int? {
         guard cluster.isFilled != false else { return nil }
-        let copies = nodes.compactMap(\.detail).copies.filter { $0.segment.volume == cluster.volume }
+        let working = nodes.compactMap(\.detail).filter { $0.reason == nil }
+        let copies = working.copies.filter { $0.segment.volume == cluster.volume }
         return Dictionary(grouping: copies, by: \.segment.group).values.map(\.count).min() ?? 0
     }
 
