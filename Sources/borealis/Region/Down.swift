@@ -37,7 +37,7 @@ struct Down: ParsableCommand {
                     "process \(pid) is still shutting down", remedy: "wait, or stop it with `kill -9 \(pid)`")
             }
             if ContinuousClock.now >= patience {
-                Terminal.note("waiting for the engines to flush their data")
+                Terminal.note("waiting for the engines to flush their data; without a write quorum, for a minute")
                 patience = end
             }
             Thread.sleep(forTimeInterval: 0.05)
