@@ -117,8 +117,9 @@ package struct DataDirectory: Sendable {
     /// Whether a region was ever started here.
     package var exists: Bool { FileManager.default.fileExists(atPath: "\(path)/format") }
 
-    /// Whether this machine takes commands from the supervisor of another one.
-    package var isOfHost: Bool { FileManager.default.fileExists(atPath: ownInvitation) }
+    /// Whether this machine takes commands from the supervisor of another one. After an I/O error that is assumed,
+    /// or a host would become a supervisor without an election.
+    package var isOfHost: Bool { access(ownInvitation, F_OK) == 0 || errno == EIO || errno == ENOMEM }
 
     /// Throws on a host, whose copies of the region's files are overwritten by the supervisor's.
     package func checkIsNoHost() throws {
@@ -196,6 +197,8 @@ package struct DataDirectory: Sendable {
 
     /// Whether an entry could be left over from a first start that exited before writing the format file.
     private func isOfFirstStart(_ name: String) -> Bool {
+        // A disk for the caches may have been mounted in advance.
+        if name == "instances" { return (try? Directory.ownNames(in: "\(path)/\(name)"))?.isEmpty == true }
         guard name == "logs" else { return name == "lock" || name.hasPrefix("format.") && name.hasSuffix(".new") }
         return Self.names(in: "\(path)/logs").allSatisfy { $0.hasPrefix("region.log") }
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
 
 /// The control plane's settings.
@@ -16,7 +17,7 @@ extension RegionSetup {
 
     /// The region's name cannot change, because it is part of ARNs and signatures that clients have stored.
     func chooseName() throws {
-        let isUsed = FileManager.default.fileExists(atPath: directory.accessKeys)
+        let isUsed = !PrivateFile.isAbsent(directory.accessKeys)
         let known = try metadata.setting(Self.nameSetting) ?? (isUsed ? RegionDefaults.name : nil)
         if let known, let wanted = options.regionName, wanted != known {
             throw RegionError(
@@ -57,7 +58,7 @@ extension RegionSetup {
     /// The store is fixed when the region is created: two stores would be two sources of truth.
     private func store() throws -> String {
         let known = try metadata.setting(Self.stateSetting)
-        let isUsed = known != nil || FileManager.default.fileExists(atPath: directory.controlStore)
+        let isUsed = known != nil || !PrivateFile.isAbsent(directory.controlStore)
         let remembered = known ?? (isUsed ? Self.sqlite : nil)
         if let remembered, let wanted = options.state, wanted != remembered {
             throw RegionError(

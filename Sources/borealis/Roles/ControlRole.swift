@@ -3,6 +3,7 @@
 internal import ArgumentParser
 internal import ControlPlane
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Keyring
@@ -133,7 +134,7 @@ struct ControlRole: ParsableCommand {
         let isLocal = EtcdAddress(configuration.store) == nil
         let trace = isLocal ? configuration.store : configuration.metrics
         // New keys would open none of the state's secrets, and would replace the hosts' copies of the old ones.
-        if known == nil, FileManager.default.fileExists(atPath: trace) {
+        if known == nil, !PrivateFile.isAbsent(trace) {
             throw RegionError(
                 "\(configuration.accessKeys) is missing",
                 remedy:
