@@ -19,7 +19,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from conftest import ONCE, PASSWORD
-from harness.region import BOREALIS
+from harness.failing_calls import failing, needs_tracing
+from harness.region import BOREALIS, until
 from test_protocol import code, send, signed
 
 SUBNETS = ["subnet-1", "subnet-2"]
@@ -181,3 +182,20 @@ def test_monitoring_shows_whether_the_trail_is_written(api):
     with urllib.request.urlopen(api.environment["AWS_ENDPOINT_URL"] + "/metrics", timeout=10) as answer:
         text = answer.read().decode()
     assert re.search(r"^AuditRecordsWaiting \d+$", text, re.M) and re.search(r"^AuditRecordsOmitted 0$", text, re.M)
+
+
+@pytest.mark.long
+@needs_tracing
+def test_nothing_is_appended_to_a_partial_record(api, trail):
+    trail.lookup_events(MaxResults=1)
+    name, file = api.name("nobody"), max((api.region.directory / "audit").glob("*.jsonl"))
+    with failing(api.region.process("control"), "/truncate", [file]):
+        until("the last call is recorded", lambda: "LookupEvents" in file.read_text().splitlines()[-1])
+        with open(file, "a") as end:
+            end.write('{"torn')
+        with pytest.raises(ClientError):
+            api.once.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
+        api.region.wait_logged("control", "the audit trail cannot be written")
+        assert file.read_text().endswith('{"torn')
+    until("the call is recorded", lambda: name in file.read_text())
+    assert "are intact" in api.region.command("audit", "verify").stdout

@@ -274,3 +274,19 @@ def test_copies_that_wait_for_the_store_get_the_data_of_their_request(api):
         api.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=snapshot)
     for cluster in copy, name:
         api.delete(cluster)
+
+
+@pytest.mark.long
+def test_a_cluster_named_like_a_volume_restores_its_own_data(api):
+    victim = api.create(DatabaseName="shop")
+    ask(api, victim, "CREATE TABLE secret AS SELECT 1")
+    [volume] = [cluster["volume"] for cluster in api.region.status()["clusters"] if cluster["id"] == victim]
+    api.create(cluster=volume, DatabaseName="shop")
+    names = [api.name(), api.name()]
+    for name, kind in zip(names, ["full-copy", "copy-on-write"]):
+        api.rds.restore_db_cluster_to_point_in_time(
+            DBClusterIdentifier=name, SourceDBClusterIdentifier=volume, UseLatestRestorableTime=True, RestoreType=kind)
+    restore(api, names)
+    assert [ask(api, name, "SELECT to_regclass('secret')") for name in names] == [None, None]
+    for name in *names, volume, victim:
+        api.delete(name)

@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
@@ -590,3 +591,28 @@ def test_verify_finds_damage_inside_a_layer(make_region, tmp_path):
     assert findings("--backups", store, "--keyring", wrong)[1:] == (["new", "old"], True)
     min(store.glob("vol-*/points/*")).unlink()
     assert findings("--backups", store) == ([store / "snapshots/old.json"], ["old"], False)
+
+
+@pytest.mark.long
+def test_no_snapshot_is_taken_from_a_zone_that_lacks_the_last_commits(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "first")
+    region.fault("kill-az", "c")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE last AS SELECT 1")
+    region.crash()
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database, database:
+        database.execute("UPDATE instance SET isRunning = 0")
+    # Keeps zones a and b from starting, so that c cannot catch up.
+    with contextlib.ExitStack() as stack:
+        for zone in "ab":
+            fcntl.flock(stack.enter_context(open(region.directory / f"run/storage-{zone}.lock")), fcntl.LOCK_EX)
+        region.up("--timeout", 0, check=False)
+        region.wait_nodes("up", ["c1", "c2"])
+        for line in ["backup", "create", "early"], ["volume", "export", f"{region.directory}.tar"]:
+            result = region.command(*line, check=False)
+            assert result.returncode != 0 and "older copy" not in result.stderr
+    region.wait_nodes("up")
+    region.command("backup", "create", "late")
+    assert query(restore(region, "back", "--snapshot", "late"), "TABLE last") == (1,)

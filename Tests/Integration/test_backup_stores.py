@@ -23,6 +23,7 @@ import werkzeug.serving
 from moto.server import ThreadedMotoServer, create_backend_app
 
 from harness import conda
+from harness.cluster import remove
 from harness.region import Failed, free_port, moment, until
 from test_backup import connect, query, restore, verify
 
@@ -380,3 +381,45 @@ def test_a_late_claim_of_the_previous_supervisor_does_not_end_backups(make_regio
     # Any other claim is taken for that of a copy of the region.
     note.write_bytes(claims[0])
     assert "also backing up" in region.command("backup", "create", "last", check=False).stderr
+
+
+def test_a_list_that_repeats_its_token_ends(backed_up_through):
+    s3, is_repeating = create_backend_app("s3"), threading.Event()
+    page = "<List><IsTruncated>true</IsTruncated><NextContinuationToken>same</NextContinuationToken></List>"
+
+    def gateway(environ, start_response):
+        is_list = is_repeating.is_set() and "prefix=snapshots" in environ["QUERY_STRING"]
+        return (werkzeug.Response(page) if is_list else s3)(environ, start_response)
+
+    region = backed_up_through("repeating", s3, gateway)
+    region.command("backup", "create", "kept")
+    is_repeating.set()
+    with pytest.raises(Failed, match="does not list its objects as S3 does"):
+        region.command("backup", "list")
+
+
+@pytest.mark.long
+def test_a_store_that_vanishes_during_a_cleanup_is_not_taken_for_empty(backed_up_through):
+    """The region would forget the removed cluster's volume, and never delete its backups."""
+    s3, is_armed, is_gone = create_backend_app("s3"), threading.Event(), threading.Event()
+
+    def gateway(environ, start_response):
+        if is_armed.is_set() and "points" in environ["QUERY_STRING"] and volume in environ["QUERY_STRING"]:
+            is_gone.set()
+        if is_gone.is_set():
+            environ["PATH_INFO"] = environ["PATH_INFO"].replace("/vanishing", "/void", 1)
+            environ["RAW_URI"] = environ["REQUEST_URI"] = environ["RAW_URI"].replace("/vanishing", "/void", 1)
+        return s3(environ, start_response)
+
+    assert werkzeug.Client(s3).put("/void").status_code == 200
+    region = backed_up_through("vanishing", s3, gateway)
+    volume = region.cluster()["volume"]
+    region.command("backup", "create", "last")
+    is_armed.set()
+    remove(region, "demo")
+    region.wait_logged("region", "cannot delete expired backups yet")
+    assert region.has_logged("has no ID")
+    is_armed.clear()
+    is_gone.clear()
+    region.command("backup", "delete", "last")
+    until("the backups are gone", lambda: f"<Key>{volume}/" not in werkzeug.Client(s3).get("/vanishing").text)

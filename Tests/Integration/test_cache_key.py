@@ -10,6 +10,7 @@ import resource
 import pytest
 
 from harness.cluster import instances, wait_all, wait_writer_other_than
+from harness.failing_calls import failing, needs_tracing
 from harness.image import instances_on_image
 from harness.region import amcheck, until
 
@@ -103,3 +104,16 @@ def test_no_process_may_dump_core(make_region):
     with region.connect() as connection:
         for pid in [connection.info.backend_pid] + [process["pid"] for process in region.status()["processes"]]:
             assert re.search(r"Max core file size +[01] ", pathlib.Path(f"/proc/{pid}/limits").read_text())
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_shortage_does_not_pass_for_a_disk_that_cannot_encrypt(make_region):
+    region = make_region(arguments=["--no-api"])
+    with instances_on_image(region) as disk:
+        disk.let_encrypt()
+        region.up()
+        with failing(region.process("storage"), "ioctl", [region.directory / "instances/demo-1"], "ENOMEM"):
+            region.command("volume", "detach-cache", "--timeout", 0, check=False)
+            region.wait_logged("storage", "cannot add a key")
+        assert region.wait_available()["clusters"][0]["writer"]["isCacheEncrypted"]

@@ -6,6 +6,7 @@ Afterwards the region must recover by itself, with every acknowledged commit and
 
 import contextlib
 import json
+import subprocess
 
 import psycopg
 import pytest
@@ -13,7 +14,8 @@ import pytest
 from harness.bank import SETTINGS
 from harness.chaos import Torture
 from harness.cluster import wait_all
-from harness.failing_calls import FailingCalls, failing, failing_fetches, needs_tracing, without_threads
+from harness.failing_calls import FailingCalls, failing, failing_fetches, failing_from_start, needs_tracing
+from harness.failing_calls import without_threads
 from harness.region import free_port, kill, until
 
 
@@ -136,3 +138,86 @@ def test_an_endpoint_outlasts_a_shortage_of_threads(make_region):
             return connection.execute("SELECT NOT pg_is_in_recovery()").fetchone()[0]
     until("the endpoint has followed", reaches_the_writer)
     assert "cannot start a thread" in (region.directory / "logs/endpoint.log").read_text()
+
+
+def first_layers(region):
+    """Writes until each node has a layer, and returns the six files."""
+    def layers():
+        connection.execute("INSERT INTO t SELECT gen_random_uuid() FROM generate_series(1, 20000)")
+        found = list(region.directory.glob("storage/*/*/vol-*/g0/layer-00000001"))
+        return len(found) == 6 and found
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE t (id uuid)")
+        return until("each node has a layer", layers)
+
+
+@pytest.mark.long
+@needs_tracing
+@pytest.mark.parametrize("call, error", [("openat", "EIO"), ("pread64", "EIO"), ("pread64", "ENOMEM")])
+def test_a_passing_error_does_not_condemn_a_layer(make_region, call, error):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with failing(region.process("storage"), call, first_layers(region), error, when="1+5"):
+        verify(region)
+    assert json.loads(region.command("volume", "stat", "--json").stdout)["damaged"] == 0
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_journal_file_that_cannot_be_renamed_is_deleted(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    first = min(region.directory.glob("storage/storage/journal/journal-*"))
+
+    def is_gone():
+        connection.execute("INSERT INTO t SELECT gen_random_uuid() FROM generate_series(1, 50000)")
+        return not first.exists()
+    with failing(region.process("storage"), "/^rename", [first], "ENOSPC"), region.connect() as connection:
+        connection.execute("CREATE TABLE t (id uuid)")
+        until("the file is gone", is_gone)
+
+
+@needs_tracing
+def test_the_removal_of_a_snapshot_is_synced(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    for name in "kept", "removed":
+        region.command("backup", "create", name)
+    with failing(region.supervisor(), "fsync", [region.directory / "backups/snapshots"]):
+        assert "Input/output error" in region.command("backup", "delete", "removed", check=False).stderr
+
+
+@needs_tracing
+def test_a_start_syncs_the_key_ring(make_region):
+    """The last supervisor may have died between a rotated ring's rename and its sync."""
+    region = make_region(arguments=["--no-api", "--no-demo"])
+    region.up()
+    region.down()
+    region.launcher = failing_from_start("fsync", "error=EIO", [region.directory / "keys"])
+    assert "keys: Input/output error" in region.up(check=False).stderr
+
+
+@pytest.mark.long
+@needs_tracing
+def test_layers_that_were_unreadable_on_all_nodes_are_used_again(make_region):
+    """In `compact`, all copies are on one disk."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with failing(region.process("storage"), "pread64", first_layers(region)):
+        assert region.command("volume", "verify", check=False).returncode != 0
+    until("all copies are intact", lambda: region.command("volume", "verify", check=False).returncode == 0, pause=1)
+
+
+@needs_tracing
+def test_a_failed_stat_does_not_make_new_access_keys(make_region):
+    """They would open none of the secrets in the control plane's state."""
+    region = make_region(arguments=["--no-demo", "--api-port", free_port()])
+    region.up()
+    region.down()
+    keys, settings = region.directory / "keys/access.json", region.directory / "run/control.json"
+    keys.unlink()
+    launcher = failing_from_start("%%stat,/access", "error=EIO:when=1", [region.directory / "control.sqlite"])
+    with subprocess.Popen([*launcher, region.program, "control", "--config", settings]) as process:
+        until("it has ended or made keys", lambda: process.poll() is not None or keys.exists())
+        process.terminate()
+    assert not keys.exists()

@@ -22,6 +22,7 @@ import pytest
 
 from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
+from harness.failing_calls import failing_from_start, needs_tracing
 from harness.hosts import ADDRESSES, Machines
 from harness.region import is_alive, kill, moment, timestamp, title, until
 
@@ -722,3 +723,56 @@ def test_a_manual_takeover_counts_a_wiped_host_only_if_a_loss_is_accepted(make_r
     # One zone's storage nodes cannot serve the cluster, so this start times out.
     successor.command("up", "--detach", "--take-over", "--allow-data-loss", "--timeout", 1, check=False)
     until("it has taken over", lambda: successor.has_logged("has taken over the region"))
+
+
+@pytest.mark.long
+def test_a_manual_takeover_does_not_wait_for_a_cluster_on_the_lost_machine(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    successor = machines.by_zone["b"]
+    wait_all(machines.region, 1)
+    until("the successor has a copy", (successor.directory / "tls/authority.key").exists)
+    machines.kill("a")
+    successor.down()
+    result = successor.command("up", "--detach", "--take-over", "--timeout", 60)
+    assert "demo waits for its machine" in result.stderr and "accepts connections" not in result.stdout
+
+
+@pytest.mark.long
+def test_a_host_that_starts_removes_the_files_of_deleted_instances(make_region):
+    machines = Machines(make_region)
+    region, host = machines.region, machines.by_zone["c"]
+    region.command("instance", "add", "spare", "--az", "c")
+    assert list(host.directory.glob("tls/*spare*.key"))
+    region.command("instance", "remove", "spare")
+    until("the host has tidied up", lambda: not (host.directory / "instances/spare").exists())
+    machines.kill("c")
+    machines.start("c")
+    assert [path for path in host.directory.rglob("*spare*") if not path.name.startswith("spare-")] == []
+    region.down()
+
+
+@pytest.mark.long
+def test_a_host_that_cannot_examine_its_vote_does_not_forget_it(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    host = machines.by_zone["b"]
+    machines.kill("b")
+    term = host.directory / "term.json"
+    term.unlink(missing_ok=True)
+    term.symlink_to(term)
+    assert "term.json" in host.command("host", "--detach", check=False).stderr
+    assert term.is_symlink()
+    machines.region.down()
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_failed_stat_does_not_make_a_host_the_supervisor(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    host = machines.by_zone["b"]
+    machines.kill("b")
+    launcher = failing_from_start("%%stat,/access", "error=EIO:when=1", [host.directory / "host.json"])
+    with subprocess.Popen([*launcher, host.program, "up", "--data", host.directory]) as process:
+        until("it has started or ended", lambda: process.poll() is not None or host.status())
+        process.terminate()
+    machines.region.down()
+    assert not (host.directory / "metadata.sqlite").exists()

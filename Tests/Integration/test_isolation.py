@@ -162,3 +162,15 @@ def test_storage_forgets_the_data_key_of_a_deleted_cluster(make_region):
     remove(region, "demo")
     until("the key is forgotten", lambda: not is_in_memory(storage, key), 60, 1)
     assert region.process("storage-a") == storage
+
+
+@pytest.mark.long
+def test_the_process_of_an_instance_gets_only_its_own_key(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    region.command("clone", "other", "--cluster", "demo")
+    region.command("instance", "add", "--cluster", "demo")
+    settings = [json.loads(path.read_text()) for path in region.directory.glob("run/instance-*.json")]
+    assert len(settings) == 3
+    for each in settings:
+        assert [key["volume"] for key in each["keys"]] == [each["instances"][0]["volume"]]

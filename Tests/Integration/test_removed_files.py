@@ -1,13 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Files of the data directory disappear under a running region."""
 
+import contextlib
+import json
 import pathlib
+import re
 import shutil
+import signal
+import sqlite3
+import subprocess
 
 import psycopg
 import pytest
 
-from harness.region import PG_BIN, kill, until
+from harness.cluster import wait_all
+from harness.region import PG_BIN, free_port, kill, until
 
 pytestmark = pytest.mark.long
 
@@ -105,3 +112,80 @@ def test_an_engine_whose_socket_is_deleted_restarts(make_region):
         region.wait_engine(other_than=engine)
         assert path.is_socket()
         psycopg.connect(url, connect_timeout=30).close()
+
+
+def with_program(region, name, script):
+    """Returns the options for `up` that run a script before one of PostgreSQL's programs, while a flag file exists."""
+    programs, flag = region.directory.with_suffix(".bin"), region.directory.with_suffix(".flag")
+    programs.mkdir()
+    for program in pathlib.Path(PG_BIN).iterdir():
+        if program.name != name:
+            (programs / program.name).symlink_to(program)
+    (programs / name).write_text(f'#!/bin/sh\nif [ -e {flag} ]; then {script}; fi\nexec {PG_BIN}/{name} "$@"\n')
+    (programs / name).chmod(0o755)
+    return ["--pg-bin", programs], flag
+
+
+def test_a_reader_does_not_start_if_pg_control_cannot_be_read(make_region):
+    """The message that the status quotes also loses its control characters."""
+    region = make_region(arguments=["--no-api"])
+    options, flag = with_program(region, "pg_controldata", r"printf 'error: un\033\007readable\n' >&2; exit 1")
+    region.up(*options)
+    flag.touch()
+    region.command("instance", "add", "--timeout", 0, check=False)
+    status = region.wait("the reader has failed", lambda s: "error: unreadable" in str(s["clusters"][0]["readers"]))
+    assert status["clusters"][0]["readers"][0]["state"] != "available"
+    flag.unlink()
+    wait_all(region, 2)
+
+
+def test_an_unreadable_milestone_does_not_replace_a_filled_volume(make_region):
+    region = started(make_region, "compact")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1")
+    region.down()
+    # As if the supervisor had died before it recorded the creation.
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database, database:
+        database.execute("UPDATE cluster SET state = 'creating'")
+    milestone = region.directory / "instances/demo-1/volume-filled"
+    kept = milestone.rename(milestone.with_suffix(".kept"))
+    milestone.symlink_to(milestone)
+    result = region.up("--timeout", 0, check=False)
+    until("the file is named", lambda: "volume-filled" in result.stderr or region.has_logged("volume-filled"))
+    kept.rename(milestone)
+    if not region.supervisor():
+        region.up()
+    with region.connect() as connection:
+        assert connection.execute("TABLE kept").fetchone() == (1,)
+
+
+def test_a_fenced_writer_that_never_served_waits_for_the_supervisor(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    held = region.directory.with_suffix(".flag")
+    options, flag = with_program(region, "pg_controldata", f"while [ -e {held} ]; do sleep 0.1; done; sync .")
+    region.up(*options)
+    before, supervisor = region.cluster()["epoch"], region.supervisor()
+    flag.touch()
+    kill(region.process("instance-demo-1"))
+    region.wait("it is recovering", lambda s: s["clusters"][0]["status"] == "recovering"
+                and s["clusters"][0].get("epoch", 0) > before)
+    text = (region.directory / "run/instance-demo-1.json").read_text()
+    settings = json.loads(re.sub("(run/instance-|instances/)demo-1", r"\1intruder", text))
+    settings["instances"][0]["engine"]["port"] = free_port()
+    (region.directory / "instances/intruder").mkdir(0o711)
+    path = region.directory / "run/intruder.json"
+    path.write_text(json.dumps(settings))
+
+    def writer():
+        return region.ask({"command": "instances"}, role="instance-demo-1")["process"]["instances"][0]
+    kill(supervisor, signal.SIGSTOP)
+    try:
+        line = ["timeout", "120", region.program, "instance", "--config", path]
+        with subprocess.Popen(line, stderr=subprocess.PIPE, text=True) as intruder:
+            assert any("started" in line and "program" in line or "to confirm" in line for line in intruder.stderr)
+            flag.unlink()
+            intruder.terminate()
+        until("the writer asks for its role", lambda: writer()["watch"].get("isFenced"), context=writer)
+    finally:
+        kill(supervisor, signal.SIGCONT)
+    region.wait_available()

@@ -199,6 +199,7 @@ def test_a_start_after_a_crash_during_a_write(make_region):
     """First a crash while writing the format marker, then one while writing the metadata."""
     region = make_region()
     (region.directory / "lost+found").mkdir(parents=True)  # as on a disk of its own
+    (region.directory / "instances/lost+found").mkdir(parents=True)
     (region.directory / "format.123.new").touch()
     region.command("up", "--detach", "--no-demo", "--no-api")
     region.down()
@@ -334,3 +335,28 @@ def test_commands_say_how_to_start_a_cluster_that_was_left_down(make_region):
     region.up("--no-demo")
     for command, *arguments in ["failover"], ["fault", "crash-writer"]:
         refuse(region, *arguments, "--cluster", "demo", command=command, says=["--engine", "without that option"])
+
+
+def test_an_older_format_is_raised(make_region):
+    region = make_region(arguments=["--no-demo", "--no-api"])
+    region.up()
+    region.down()
+    file = region.directory / "format"
+    current = file.read_text()
+    file.write_text("0\n")
+    region.up()
+    assert file.read_text() == current
+
+
+def test_a_key_ring_that_cannot_be_examined_is_not_replaced(make_region):
+    region = make_region(arguments=["--no-demo", "--no-api"])
+    region.up()
+    region.down()
+    for path in region.directory.rglob("metadata.sqlite*"):
+        path.unlink()
+    shutil.rmtree(region.directory / "storage")
+    ring = region.directory / "keys/keyring.json"
+    ring.unlink()
+    ring.symlink_to(ring)
+    refuse(region, "--detach", says="keyring.json")
+    assert ring.is_symlink()

@@ -29,9 +29,18 @@ FAILURES = [
 ]
 
 
-def failing(pid, call, paths):
-    """Makes one kind of call fail with EIO whenever a process applies it to one of the files."""
-    return _tracing(pid, call, "error=EIO", paths, "--detach-on=execve")
+def failing(pid, call, paths, error="EIO", when="1+"):
+    """Makes one kind of call fail when a process applies it to one of the files. `when` counts each thread's calls."""
+    return _tracing(pid, call, f"error={error}:when={when}", paths, "--detach-on=execve")
+
+
+def failing_from_start(calls, injection, paths):
+    """A launcher under which calls on the files fail, in a command and in all processes that it starts.
+
+    The tracer keeps the command's output open until all of them have ended.
+    """
+    line = ["strace", "-D", "-qq", "-f", "-o", "/dev/null", f"--trace={calls}"]
+    return [*line, f"--inject={calls}:{injection}", *(f"-P{path}" for path in paths)]
 
 
 def without_threads(pid):
