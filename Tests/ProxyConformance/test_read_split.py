@@ -2,6 +2,7 @@
 """READ_WRITE listeners with read_write_split: reads run on a reader that has what the session wrote, or on the writer.
 """
 import contextlib
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -134,7 +135,8 @@ def test_a_retried_batch_runs_the_statements_that_it_named(pair):
 
 
 @pytest.mark.long
-def test_a_reader_that_is_ahead_on_a_former_timeline_gets_no_reads(failover_cluster):
+@pytest.mark.parametrize("end", ["kill", "freeze"])
+def test_a_reader_that_is_ahead_on_a_former_timeline_gets_no_reads(failover_cluster, request, end):
     cluster = failover_cluster
     ahead = cluster.add_standby("ahead")
     target = f"targets:\n      - {{host: 127.0.0.1, port: {ahead.port}}}\n"
@@ -147,9 +149,13 @@ def test_a_reader_that_is_ahead_on_a_former_timeline_gets_no_reads(failover_clus
         cluster.standby.stop()
         c.execute("CREATE TABLE lost AS SELECT generate_series(1, 5000)")
         assert until(lambda: port_of(c) == ahead.port, 10)
-        cluster.primary.kill()
+        getattr(cluster.primary, end)()
+        if end == "freeze":
+            request.addfinalizer(lambda: cluster.primary.freeze(signal.SIGCONT))
         cluster.standby.start()
         cluster.standby.promote()
+        promoted = f"127.0.0.1:{cluster.standby.port}"
+        assert until(lambda: f"writer={promoted}" in (cluster.directory / "proxy.log").read_text(), 30)
         for n in range(1, 4):
             c.execute(f"UPDATE counter SET n = {n}")
             assert c.execute("TABLE counter").fetchone() == (n,)
@@ -316,7 +322,9 @@ def test_mariadb_sessions_read_what_made_their_write_unnecessary(maria_routines)
             replica.cursor().execute("LOCK TABLES app.own READ")
             cluster.primary.run("DELETE FROM app.own")
             assert c.cursor().execute("DELETE FROM own") == 0
-            assert cluster.value(c, "SELECT COUNT(*) FROM app.own") == 0
+            assert [cluster.value(c, "SELECT COUNT(*) FROM own") for _ in range(2)] == [0, 0]
+            c.cursor().execute("DELETE FROM own")
+            assert cluster.value(c, "SELECT ROW_COUNT()") == 0
 
 
 def test_mariadb_sessions_read_a_write_that_was_not_reported(maria_routines):

@@ -155,8 +155,13 @@ import Testing
     }
 
     /// The response to SET STATEMENT may report the GTID of another client's earlier write.
-    @Test(arguments: [("UPDATE t SET a = a", nil), ("SET STATEMENT max_statement_time = 9 FOR DELETE FROM t", "0-1-4")])
-    func `the writer is asked for its position after a write without its own GTID`(text: String, gtid: String?) throws {
+    @Test(arguments: [
+        ("UPDATE t SET a = a", nil, false), ("SET STATEMENT max_statement_time = 9 FOR DELETE FROM t", "0-1-4", false),
+        ("SET time_zone = '+01:00'", nil, true), ("USE shop", nil, true),
+    ])
+    func `the next read stays on the writer after a write without its own GTID`(
+        text: String, gtid: String?, isSplit: Bool
+    ) throws {
         let (session, writer) = (session(text), backend())
         _ = try need(session)
         _ = session.link(writer)
@@ -164,12 +169,10 @@ import Testing
         var (out, unchanged) = (RelayOutput(), ByteBuffer())
         MySQLOK(status: .autocommit).write(to: &unchanged)
         let ready = try writer.receive(gtid.map(written) ?? wire([unchanged]), toClient: &out)
-        guard case .sendInternal = session.advance(ready, toClient: &out) else {
-            Issue.record("the writer was not asked")
-            return
-        }
-        _ = session.advance(try writer.receive(row("0-1-5"), toClient: &out), toClient: &out)
-        #expect(session.position == "0-1-5")
+        _ = session.advance(ready, toClient: &out)
+        session.append(query("SELECT 1"))
+        _ = try need(session)
+        #expect(session.isOnDetour == isSplit && session.position.isEmpty)
     }
 
     @Test(arguments: [("0", true), ("-1", false)])

@@ -108,6 +108,8 @@ struct TopologyAnswer {
     /// The reader has replayed all the log it received, and is no longer streaming.
     var isCutOff = false
     var isStreaming = true
+    /// The generation of the writer that the reader streams from, if the monitor's account may see it.
+    var streamedEpoch: Int?
 }
 
 /// A client connection, as the pool sees it.

@@ -155,16 +155,17 @@ extension PostgresBackendConnection {
         CASE WHEN pg_catalog.pg_is_in_recovery() THEN (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()) \
         ELSE ('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int4 END, \
         pg_catalog.pg_last_wal_receive_lsn() IS NOT DISTINCT FROM pg_catalog.pg_last_wal_replay_lsn(), \
-        EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE COALESCE(status = 'streaming', true))
+        EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE COALESCE(status = 'streaming', true)), \
+        (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver)
         """
 
     var topologyAnswer: TopologyAnswer? {
-        guard let row = session?.internalRows.first, row.count == 5, session?.internalError == nil else { return nil }
+        guard let row = session?.internalRows.first, row.count == 6, session?.internalError == nil else { return nil }
         let (caughtUp, isStreaming) = (row[3] == "t", row[4] == "t")
         return TopologyAnswer(
             isWriter: row[0] == "f", lagSeconds: caughtUp && isStreaming ? 0 : row[1].flatMap { Double($0) } ?? 0,
             generation: row[2].flatMap { Int($0) } ?? 0, isEpoch: true, isCutOff: caughtUp && !isStreaming,
-            isStreaming: isStreaming)
+            isStreaming: isStreaming, streamedEpoch: row[5].flatMap { Int($0) })
     }
 }
 

@@ -7,6 +7,8 @@ struct Topology: Sendable, Equatable {
         var isWriter: Bool
         var lagSeconds: Double
         var isStreaming: Bool
+        /// The timeline that it writes or streams, if known.
+        var epoch: Int?
     }
 
     /// All targets, whether or not they answer.
@@ -22,12 +24,13 @@ struct Topology: Sendable, Equatable {
         members.filter { !$0.isWriter && $0.lagSeconds <= maximumLag }.map(\.target)
     }
 
-    /// The readers whose log positions can be compared with the writer's. One that does not stream may have gone
-    /// further on the timeline of an earlier writer.
+    /// The readers whose log positions can be compared with the writer's. One that does not stream from it may have
+    /// gone further on the timeline of an earlier writer.
     func followers(maximumLag: Double) -> [ProxyConfiguration.Address] {
-        readers(maximumLag: maximumLag).filter { reader in
-            writer == nil || members.contains { $0.target == reader && $0.isStreaming }
-        }
+        let readers = readers(maximumLag: maximumLag)
+        guard let writer = members.first(where: \.isWriter) else { return readers }
+        let following = members.filter { $0.isStreaming && ($0.epoch == nil || $0.epoch == writer.epoch) }
+        return following.map(\.target).filter(readers.contains)
     }
 
     func contains(_ target: ProxyConfiguration.Address) -> Bool { members.contains { $0.target == target } }

@@ -38,6 +38,7 @@ public struct MySQLClassifier: Sendable {
 
     private func statement(_ token: MySQLScanner.Token, _ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         guard token == .word else { return body(&scanner, &effects) }
+        if Self.rowChanges.contains(where: { scanner.isWord($0) }) { effects.changesRows = true }
         var returns = false
         switch scanner.lowercasedFirst(scanner.tokenStart) {
         case UInt8(ascii: "s"):
@@ -101,6 +102,7 @@ public struct MySQLClassifier: Sendable {
         body(&scanner, &effects, returns: returns)
     }
 
+    private static let rowChanges: [StaticString] = ["insert", "update", "delete", "replace", "load"]
     private static let semicolon = MySQLScanner.Token.symbol(UInt8(ascii: ";"))
 
     /// Scans the rest of a statement for keywords that matter in any position. `returns`: the statement stores its

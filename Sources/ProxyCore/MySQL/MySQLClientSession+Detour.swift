@@ -31,15 +31,19 @@ extension MySQLClientSession {
     /// Only an OK packet reports a GTID, but rows (`INSERT ... RETURNING`) and errors can follow a commit too. The
     /// GTID in the response to a change of settings could be left over from such a commit by another client. A write
     /// that changes nothing has no GTID, but its client relies on the other session's write that it found.
-    func notePosition(_ report: MySQLBackendSession.Report, _ effects: MySQLEffects) {
+    ///
+    /// - Returns: whether it was such a write. Asking at once would spoil its `ROW_COUNT()`
+    func notePosition(_ report: MySQLBackendSession.Report, _ effects: MySQLEffects) -> Bool {
         // Once a client has changed the tracking, its commits may not be reported.
         if report.hasRows || report.error != nil || effects.flags.contains(.changesTracking) {
             isMarked = false
         } else if let gtid = report.track.variables.last(where: { $0.name == "last_gtid" }) {
             if effects.isPlain, effects.statementVariables.isEmpty { mark(gtid.value) } else { isMarked = false }
-        } else if current.preparation == nil, effects.shortcut == nil {
+        } else if effects.mayChangeRows {
             isMarked = false
+            return true
         }
+        return false
     }
 
     func mark(_ gtids: String) {

@@ -443,7 +443,7 @@ public final class MySQLClientSession {
             backend.insertOwner = ObjectIdentifier(self)
         }
         noteStatement(report)
-        if splitsReads, detour == nil { notePosition(report, effects) }
+        let wroteNothing = splitsReads && detour == nil && notePosition(report, effects)
         if let prepared = current.preparation, report.error == nil { add(prepared) }
         if !effects.isPlain || !report.track.variables.isEmpty || report.track.schema != nil
             || report.track.stateChanged
@@ -467,7 +467,8 @@ public final class MySQLClientSession {
             phase = .settling
             return .sendInternal(backend.beginPing())
         }
-        return afterCommand(lingers: report.warnings > 0 || effects.flags.contains(.leavesDiagnostics) || mayReadMore)
+        let hasDiagnostics = report.warnings > 0 || effects.flags.contains(.leavesDiagnostics) || wroteNothing
+        return afterCommand(lingers: hasDiagnostics || mayReadMore)
     }
 
     private func noteStatement(_ report: MySQLBackendSession.Report) {

@@ -97,6 +97,8 @@ public struct MySQLEffects: Sendable, Equatable {
     /// Parts of the text, such as those of a compound statement, may not run even if it succeeds.
     var isConditional = false
     var setsNames = false
+    /// The text has an INSERT, UPDATE, DELETE, REPLACE or LOAD of its own.
+    var changesRows = false
     /// The variables of SET STATEMENT. The server reports their temporary values as if they were the session's.
     var statementVariables: Set<String> = []
     /// The index in `changes` of a `SET timestamp = DEFAULT`, unless a later SET has overruled it.
@@ -133,6 +135,9 @@ public struct MySQLEffects: Sendable, Equatable {
             return change == .unlockAll
         }
     }
+
+    /// Whether the text may change rows, also by way of another statement.
+    var mayChangeRows: Bool { changesRows || flags.contains(.changesInsertID) || !statementVariables.isEmpty }
 
     /// There is nothing to record or query after the statement.
     public var isPlain: Bool { flags.isEmpty && pins.isEmpty && changes.isEmpty }
