@@ -21,7 +21,7 @@ package struct LayerStatistics: Sendable {
     package var bytes: UInt64
 }
 
-/// How far a scrub has come: everything before that chunk of that layer.
+/// A chunk of a layer: where a scrub goes on, or where damage was found.
 package struct ScrubPosition: Hashable, Sendable {
     package var layer: UInt32
     package var chunk: UInt32
@@ -64,6 +64,32 @@ extension LayerStore {
             }
         }
         return report
+    }
+
+    /// Reads damaged places again, since a read error may pass, after opening anew all layers that are out of use.
+    /// - Returns: whether those places and layers are sound now
+    package func recheck(_ places: Set<ScrubPosition>) -> Bool {
+        let set = current
+        let opened = set.all.filter { $0.file.damage != nil }.compactMap { live -> LiveLayer? in
+            let file = try? LayerFile.open(live.layer, directory, identity, origins: set.origins, sealer)
+            return file.flatMap { $0.damage == nil ? LiveLayer(layer: live.layer, file: $0) : nil }
+        }
+        if !opened.isEmpty {
+            try? commit { set in
+                for live in opened where set.all.contains(where: { $0.layer == live.layer }) {
+                    set.remove([live.layer.number])
+                    set.add(live)
+                }
+                set.sort()
+            }
+        }
+        return current.all.allSatisfy { live in
+            let chunks = places.filter { $0.layer == live.layer.number }.map { Int($0.chunk) }
+            guard !chunks.isEmpty else { return live.file.damage == nil }
+            live.file.forgetPages()
+            return wholeDamage(live) == nil
+                && chunks.filter(live.file.rows.indices.contains).allSatisfy { (try? live.file.chunk($0)) != nil }
+        }
     }
 
     /// Rewrites the manifest from memory if it is lost or damaged, which would otherwise fail the node's next start.

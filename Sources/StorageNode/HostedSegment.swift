@@ -23,6 +23,9 @@ final class HostedSegment: @unchecked Sendable {
     /// It has a hole while memory is nearly full, or its node came back with much log beyond one, as after a copy that
     /// filled its disk. It skips such parts until a copy succeeds or the hole closes.
     var isBacklogged = false
+    /// Where reads have found its layers damaged, and the places that were sound at a second look.
+    var suspects: Set<ScrubPosition> = []
+    var cleared: Set<ScrubPosition> = []
     /// The end of the last part skipped.
     var passedOver = LSN.zero
     /// The host has dropped this segment, and may have replaced it with another instance.

@@ -221,3 +221,23 @@ def test_a_failed_stat_does_not_make_new_access_keys(make_region):
         until("it has ended or made keys", lambda: process.poll() is not None or keys.exists())
         process.terminate()
     assert not keys.exists()
+
+
+@pytest.mark.long
+def test_layers_that_could_not_be_opened_at_a_start_are_used_again(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    layers = first_layers(region)
+    region.down()
+    for layer in layers:
+        layer.rename(region.directory.with_name(layer.parents[2].name))
+        layer.symlink_to(layer)
+    region.up("--timeout", 0, check=False)
+    region.wait_nodes("up")
+    region.command("volume", "verify", check=False)
+    until("the status says so", lambda: "6 of 6 copies are damaged" in region.command("status").stdout, 60)
+    for layer in layers:
+        region.directory.with_name(layer.parents[2].name).rename(layer)
+    region.wait_available()
+    until("all copies are intact", lambda: region.command("volume", "verify", check=False).returncode == 0, pause=1)
+    assert all(layer.exists() for layer in layers), "nothing was copied"

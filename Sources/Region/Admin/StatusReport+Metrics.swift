@@ -77,6 +77,13 @@ extension StatusReport {
         return Dictionary(grouping: copies, by: \.segment.group).values.map(\.count).min() ?? 0
     }
 
+    /// The most copies that await repair in any protection group of a cluster.
+    package func copiesDamaged(of cluster: Cluster) -> Int {
+        let segments = nodes.compactMap(\.detail).copies.map(\.segment)
+        let damaged = segments.filter { $0.volume == cluster.volume && $0.isDamaged == true }
+        return Dictionary(grouping: damaged, by: \.group).values.map(\.count).max() ?? 0
+    }
+
     /// The disk space of one copy of a cluster's volume, excluding the log's tail, which is not in layers yet. Nil if
     /// no node reports any layers.
     package func volumeBytes(of cluster: Cluster) -> Int64? {

@@ -39,6 +39,8 @@ package struct NodeStatus: Sendable, Codable {
         package var sets: [[NodeID]]
         /// True while its node is cut off or its layers are missing or being replaced by a peer's, else nil.
         package var isUnavailable: Bool?
+        /// True while its layers await repair, else nil.
+        package var isDamaged: Bool?
         /// In group 0, the highest group in the volume's map.
         package var lastGroup: UInt32?
     }
@@ -82,10 +84,12 @@ private struct SegmentGlance {
     let membership: Membership
     let isMember: Bool
     let isUnavailable: Bool
+    let isDamaged: Bool
     let map: [GroupPlacement]
 
-    init(_ segment: HostedSegment, isIsolated: Bool) {
+    init(_ segment: HostedSegment, isIsolated: Bool, isDamaged: Bool) {
         self.segment = segment
+        self.isDamaged = isDamaged
         scl = segment.machine.scl
         vdl = max(segment.machine.knownVDL, segment.machine.floor.lsn)
         floor = segment.machine.floor.lsn
@@ -105,7 +109,7 @@ private struct SegmentGlance {
             promised: promised.value, epoch: epoch.value, membership: membership.epoch.value,
             isMember: isMember, sets: membership.sets,
             isUnavailable: isUnavailable || segment.lacksLayers(below: floor) ? true : nil,
-            lastGroup: map.lazy.map(\.group.value).max())
+            isDamaged: isDamaged ? true : nil, lastGroup: map.lazy.map(\.group.value).max())
     }
 }
 
@@ -131,12 +135,12 @@ extension StorageHost {
     /// - Parameter volume: if given, only its group 0 is listed, at a cost that does not grow with the region
     package func status(ofNamespace volume: VolumeID? = nil) -> [NodeStatus] {
         let (nodes, glances) = state.withLock { state in
-            let isolated = state.isolated
+            let (isolated, unrepaired) = (state.isolated, state.unrepaired)
             let some = volume.map { volume in
                 state.nodes.compactMap { state.segments[SegmentID(volume: volume, group: .namespace, node: $0)] }
             }
             let glances = (some ?? Array(state.segments.values)).map {
-                SegmentGlance($0, isIsolated: isolated.contains($0.id.node))
+                SegmentGlance($0, isIsolated: isolated.contains($0.id.node), isDamaged: unrepaired.contains($0.id))
             }
             return (state.nodes.map { Self.status(of: $0, in: state) }, glances)
         }

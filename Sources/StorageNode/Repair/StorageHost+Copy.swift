@@ -99,6 +99,7 @@ extension StorageHost {
             // A node that has been restarted meanwhile has seen the layers that were exchanged.
             guard state.segments[id] === segment else { return }
             state.repaired[id.node, default: 0] += 1
+            (segment.suspects, segment.cleared) = ([], [])
             segment.isBacklogged = false
             withMachine(id, in: &state) { machine, actions in
                 if floor.lsn > machine.complete {

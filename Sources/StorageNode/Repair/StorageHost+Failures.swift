@@ -52,7 +52,11 @@ extension StorageHost {
         while !isStopping.load(ordering: .acquiring) {
             let (failed, unrepaired) = state.withLock { (Set($0.failed.keys), $0.unrepaired) }
             for node in nodes.due(among: failed, now: bx_monotonic_ns()) { bringBack(node) }
-            for id in repairs.due(among: unrepaired, now: bx_monotonic_ns()) { repair(id) }
+            // Shuffled, because some have to wait for others, which may keep failing.
+            for id in repairs.due(among: unrepaired, now: bx_monotonic_ns()).shuffled() {
+                recheck(id)
+                repair(id)
+            }
             rest(milliseconds: 250)
         }
     }
@@ -131,16 +135,30 @@ extension StorageHost {
 
     // MARK: - Damaged layers
 
-    /// Takes a segment whose layers are damaged out of service and has it copied from a peer.
+    /// Marks a segment for `runRetries`. Repairing it at once would turn a passing read error into copies on all nodes,
+    /// and the repairs of damaged peers would keep starting each other.
     func noteDamage(_ id: SegmentID, _ error: LayerStoreError) {
-        guard case .damaged = error else { return }
+        guard case .damaged(let layer, let chunk, _) = error else { return }
         logger.error("damaged layer; repairing from a peer", metadata: ["segment": "\(id)", "error": "\(error)"])
         state.withLock { state in
             // During a copy or a replay, the error may concern the previous layers.
-            guard state.isReady(id.node), state.segments[id]?.isCopying == false else { return }
+            guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return }
+            segment.suspects.insert(ScrubPosition(layer: layer, chunk: chunk ?? 0))
             if state.unrepaired.insert(id).inserted { state.damaged[id.node, default: 0] += 1 }
         }
-        repair(id)
+    }
+
+    /// Ends a repair without a copy if the damaged places can be read after all, and have not failed before.
+    private func recheck(_ id: SegmentID) {
+        let found = state.withLock { state in state.segments[id].flatMap { $0.isCopying ? nil : ($0, $0.suspects) } }
+        guard let (segment, suspects) = found, segment.layers.recheck(suspects), !suspects.isEmpty else { return }
+        state.withLock { state in
+            guard state.segments[id] === segment, segment.suspects == suspects, !segment.lacksLayers,
+                suspects.isDisjoint(with: segment.cleared), state.unrepaired.remove(id) != nil
+            else { return }
+            segment.cleared.formUnion(exchange(&segment.suspects, with: []))
+            state.repaired[id.node, default: 0] += 1
+        }
     }
 
     /// Queues a copy of a segment that is still damaged, unless one is queued or running.
@@ -152,12 +170,21 @@ extension StorageHost {
                 state.unrepaired.remove(id)
                 return nil
             }
-            guard !segment.isCopying else { return nil }
+            guard !segment.isCopying, segment.lacksLayers || !isNeededForReads(id, in: state) else { return nil }
             let peer = copyPeer(of: id, in: state)
             segment.isCopying = peer != nil
             return peer
         }
         if let peer { startCopy(id, from: peer, isRepair: true) }
+    }
+
+    /// A segment serves no reads during its repair. While one of a group is repaired here, two others keep serving, or
+    /// as many as there are.
+    private func isNeededForReads(_ id: SegmentID, in state: borrowing State) -> Bool {
+        let others = state.nodes.filter { $0 != id.node && state.isReady($0) }
+            .compactMap { state.segments[id.groupKey.segment(on: $0)] }
+        return others.contains { $0.isCopying && state.unrepaired.contains($0.id) }
+            && others.count { !$0.isCopying } < 2
     }
 
     /// A node to copy a segment from, chosen at random among those that may have it.

@@ -74,6 +74,9 @@ struct Status: ParsableCommand {
         if let copies = report.copiesUp(of: cluster), copies < Membership.copies {
             warn("  \(cluster.id): \(copies) of \(Membership.copies) copies are up")
         }
+        if case let damaged = report.copiesDamaged(of: cluster), damaged > 0 {
+            warn("  \(cluster.id): \(damaged) of \(Membership.copies) copies are damaged: see `borealis volume verify`")
+        }
         if let trouble = cluster.backupTrouble { warn("  \(cluster.id) is not backed up: \(trouble)") }
         if let damage = cluster.backupDamage { warn("  backups of \(cluster.id) are \(damage)") }
         // Users who supply their own key expect all their data to be encrypted under it.
