@@ -121,6 +121,8 @@ def test_users_of_postgresql(api, postgres, tmp_path):
         def is_logged(reason):
             return any(reason in log.read_text() for log in api.region.directory.glob("logs/storage*.log"))
 
+        run("ALTER ROLE jane REPLICATION")
+        assert "authentication failed" in postgres_refusal(writer, "jane", "jane-1", replication="true")
         good = token(rds, writer)
         assert "no encryption" in postgres_refusal(writer, "jane", good, sslmode="disable")
         for user, password in [

@@ -242,16 +242,16 @@ import Testing
         #expect(others.allSatisfy { $0.hasSuffix("scram-sha-256") })
         settings.logins = TokenLogins(region: "us-east-1", resource: "arn", keys: [])
         // Without LDAP support in the server, or without a verifier, they cannot log in at all.
-        let reject = "hostnossl all +rds_iam all reject"
-        #expect(try rules() == ["hostssl all +rds_iam all reject", reject] + others)
+        let reject = "hostnossl all,replication +rds_iam all reject"
+        #expect(try rules() == ["hostssl all,replication +rds_iam all reject", reject] + others)
         try "… ldap_initialize …".write(toFile: "\(path)/postgres", atomically: true, encoding: .utf8)
         let method = #"ldap ldapserver=127.0.0.1 ldapport=4000 ldapprefix="cn=""#
-        #expect(try rules() == ["hostssl all +rds_iam all \(method)", reject] + others)
+        #expect(try rules() == ["hostssl all,replication +rds_iam all \(method)", reject] + others)
         let configuration = try String(contentsOfFile: "\(path)/engine/postgresql.conf", encoding: .utf8)
         let ssl = configuration.split(separator: "\n").last { $0.hasPrefix("ssl = ") }
         #expect(ssl?.hasPrefix("ssl = 'on'") == true)
         settings.verifier = nil
-        #expect(try rules() == ["hostssl all +rds_iam all reject", reject] + others)
+        #expect(try rules() == ["hostssl all,replication +rds_iam all reject", reject] + others)
     }
 
     @Test(arguments: [nil, "off"] as [String?])

@@ -341,8 +341,8 @@ package struct PostgresConfiguration: Sendable {
     private var tokenRules: String {
         guard let tokenMethod else { return "" }
         return """
-            hostssl all          +\(Self.tokenRole)  all  \(tokenMethod)
-            hostnossl all        +\(Self.tokenRole)  all  reject
+            hostssl all,replication    +\(Self.tokenRole)  all  \(tokenMethod)
+            hostnossl all,replication  +\(Self.tokenRole)  all  reject
 
             """
     }
