@@ -5,6 +5,7 @@ Encryption SDK."""
 import base64
 import contextlib
 import json
+import os
 import sqlite3
 import zlib
 
@@ -116,7 +117,13 @@ def test_postgresql(api, postgres, key):
         with pytest.raises(Exception, match="password"):
             connect(api, postgres, password="wrong")
         read = reader.find(commandText="SELECT n FROM watched")
-        assert (read["class"], read["command"], read["rowCount"], read["objectName"]) == ("READ", "SELECT", 5, "public.watched")
+        assert (read["class"], read["command"], read["objectName"]) == ("READ", "SELECT", "public.watched")
+        with contextlib.closing(connect(api, postgres, sslmode="disable")) as c:
+            c.execute("BEGIN")
+            # Parse, Bind, an Execute of one row, and Sync.
+            parts = [(b"P", b"\0SELECT n AS part FROM watched\0\0\0"), (b"B", bytes(8)), (b"E", b"\0\0\0\0\1"), (b"S", b"")]
+            os.write(c.fileno(), b"".join(kind + (len(body) + 4).to_bytes(4, "big") + body for kind, body in parts))
+            assert reader.find(commandText="AS part FROM")["objectName"] == "public.watched"
         assert (read["dbUserName"], read["databaseName"], read["type"]) == ("app", "shop", "record")
         assert reader.find(command="CONNECT", sessionId=read["sessionId"])["remoteHost"] == read["remoteHost"]
         assert reader.find(command="DELETE")["dbUserName"] == "app", "nobody passes for the region"

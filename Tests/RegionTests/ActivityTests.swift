@@ -62,7 +62,7 @@ import Testing
         let (events, log) = try read(
             .postgres,
             Self.arrival + [
-                Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,TABLE,public.t,\(statement),\"3,\"\"x,y\"\"\",2"),
+                Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,TABLE,public.t,\(statement),\"3,\"\"x,y\"\"\""),
                 Self.line(
                     "LOG:  disconnection: session time: 0:00:00.1 user=app database=shop host=10.0.0.9 port=4711"),
             ])
@@ -75,7 +75,7 @@ import Testing
         }
         #expect(events[1]["commandText"] as? String == "select *\n from t where s = 'a, \"b\"'")
         #expect(events[1]["paramList"] as? [String] == ["3", "x,y"])
-        #expect(events[1]["rowCount"] as? Int == 2 && events[1]["objectName"] as? String == "public.t")
+        #expect(events[1]["objectName"] as? String == "public.t")
         #expect(log == "")
     }
 
@@ -167,6 +167,13 @@ import Testing
     }
 
     // MARK: - Spooling
+
+    @Test func `the hash of a new MariaDB password is masked`() throws {
+        let change = "ALTER USER app IDENTIFIED VIA mysql_native_password USING "
+        let hash = String(repeating: "0A", count: 20)
+        let (events, _) = try read(.mariadb, ["20261220 14:03:00,vm,app,10.0.0.9,5,9,QUERY,,'\(change)*\(hash)',0"])
+        #expect(events.map { $0["commandText"] as? String } == [change + "*****"])
+    }
 
     @Test func `each record is collected once, even after the collector dies`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }

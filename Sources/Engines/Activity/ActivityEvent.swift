@@ -26,8 +26,6 @@ struct ActivityEvent {
     var objectType: String?
     var objectName: String?
     var parameters: [String]?
-    /// Nil if the engine does not report it.
-    var rows: Int?
     var exitCode: String?
     var error: String?
 }

@@ -52,7 +52,7 @@ package struct ActivityText: Sendable {
         } else {
             events += "null".utf8
         }
-        add("rowCount", event.rows)
+        add("rowCount", nil as Int?)
         add("exitCode", event.exitCode)
         add("errorMessage", event.error)
         add("serverHost", server.host)

@@ -50,6 +50,8 @@ struct MariaActivity: ActivityReader {
         event.statement = Int(fields[5]) ?? 0
         (event.command, event.database) = (fields[6], fields[7])
         event.text = String(fields[8][..<comma].dropFirst().dropLast())
+        // The plugin masks passwords, but not their unsalted hashes, which the control plane sends.
+        if event.text?.hasPrefix("ALTER USER") == true { event.text?.replace(/\*[0-9A-F]{40}/, with: "*****") }
         event.exitCode = code
         event.error = code == "0" ? "" : "error \(code)"
         text.add(event, of: server)

@@ -18,7 +18,9 @@ struct PostgresActivity: ActivityReader {
             .map { $0.trimmingCharacters(in: .whitespacesAndNewlines) }.filter { !$0.isEmpty }
         return [
             "shared_preload_libraries": (names + ["pgaudit"]).joined(separator: ","),
-            "pgaudit.log": "all", "pgaudit.log_level": "log", "pgaudit.log_parameter": "on", "pgaudit.log_rows": "on",
+            "pgaudit.log": "all", "pgaudit.log_level": "log", "pgaudit.log_parameter": "on",
+            // With row counts, a statement is logged when it ends. One that is read in part and rolled back never does.
+            "pgaudit.log_rows": "off",
             "pgaudit.log_relation": "on", "pgaudit.log_catalog": "on", "pgaudit.log_statement": "on",
             "pgaudit.log_statement_once": "off",
             "log_connections": "on", "log_disconnections": "on", "log_min_messages": "warning",
@@ -127,10 +129,10 @@ struct PostgresActivity: ActivityReader {
         }
     }
 
-    /// `SESSION,1,1,READ,SELECT,TABLE,public.t,select * from t,<none>,1`
+    /// `SESSION,1,1,READ,SELECT,TABLE,public.t,select * from t,<none>`
     private mutating func addStatement(_ record: Substring, _ event: ActivityEvent, _ text: inout ActivityText) {
-        let fields = Self.values(record, most: 10)
-        guard sessions[event.session]?.isOwn != true, fields.count >= 9 else { return }
+        let fields = Self.values(record, most: 9)
+        guard sessions[event.session]?.isOwn != true, fields.count == 9 else { return }
         sessions[event.session]?.hasBegun = true
         var event = identified(event)
         event.statement = Int(fields[1]) ?? 0
@@ -143,7 +145,6 @@ struct PostgresActivity: ActivityReader {
         // The parameters together have the same length limit as other text.
         let parameters = String(decoding: fields[8].utf8.prefix(ActivityEvent.textBytesMax), as: UTF8.self)
         event.parameters = parameters == "<none>" ? [] : Self.values(parameters[...])
-        event.rows = fields.count > 9 ? Int(fields[9]) : nil
         text.add(event, of: server)
     }
 
@@ -236,7 +237,7 @@ struct PostgresActivity: ActivityReader {
         failed = event
     }
 
-    /// pgaudit does not log statements that fail.
+    /// pgaudit does not log that a statement fails, nor one that fails before it runs.
     private mutating func complete(with statement: Substring) {
         // Searching more than is kept would let a client stall the collector until it skips records.
         let text = String(decoding: statement.utf8.prefix(2 * ActivityEvent.textBytesMax), as: UTF8.self)
