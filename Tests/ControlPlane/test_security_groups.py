@@ -106,6 +106,20 @@ def test_rules_hold_without_a_control_plane(api, guarded):
     api.wait_answers()
 
 
+@pytest.mark.long
+def test_a_clone_made_without_a_control_plane_has_the_rules_of_its_source(api, guarded):
+    def allowed(name):
+        return next(cluster.get("allowed") for cluster in api.region.status()["clusters"] if cluster["id"] == name)
+    name = api.name()
+    with down(api):
+        api.region.command("clone", name, "--cluster", guarded)
+        assert allowed(name) == allowed(guarded) == [f"{FRIEND}/32"]
+    api.wait_answers()
+    until("the default group applies", lambda: allowed(name) != allowed(guarded), 30)
+    api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+    api.delete(name)
+
+
 def test_groups_do_not_apply_to_the_region_itself(api, group, guarded):
     """Groups do not restrict the Data API or a proxy's own connections to the cluster, but do restrict the proxy's
     clients."""

@@ -146,10 +146,12 @@ extension Supervisor {
             throw RegionError("a storage node is being replaced", remedy: "clone the cluster again after that")
         }
         let source = try setup.metadata.cluster(note?.cluster)
+        // The command line knows no security groups, and the control plane may not be there to apply the default one.
+        let allowed = command.mustBeNew == true ? source?.allowed : command.allowed
         let cluster = try setup.createManagedCluster(
             id, engine, majorVersion: installed.majorVersion, port: port, superuser: superuser, password: password,
             backupDays: command.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
-            allowed: command.allowed, masterKey: command.masterKey ?? masterKey, origin: content?.backup,
+            allowed: allowed, masterKey: command.masterKey ?? masterKey, origin: content?.backup,
             clone: content?.clone?.volume,
             settings: note?.settings ?? [:])
         CrashPoint.pass("cluster-inserted")
