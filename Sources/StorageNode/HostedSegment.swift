@@ -26,6 +26,8 @@ final class HostedSegment: @unchecked Sendable {
     /// Where reads have found its layers damaged, and the places that were sound at a second look.
     var suspects: Set<ScrubPosition> = []
     var cleared: Set<ScrubPosition> = []
+    /// The suspects are being read again.
+    var isRechecked = false
     /// The end of the last part skipped.
     var passedOver = LSN.zero
     /// The host has dropped this segment, and may have replaced it with another instance.

@@ -241,3 +241,22 @@ def test_layers_that_could_not_be_opened_at_a_start_are_used_again(make_region):
     region.wait_available()
     until("all copies are intact", lambda: region.command("volume", "verify", check=False).returncode == 0, pause=1)
     assert all(layer.exists() for layer in layers), "nothing was copied"
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_passing_error_does_not_hide_damage_in_another_layer(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    first = min(first_layers(region))
+    with region.connect() as connection:
+        connection.execute("INSERT INTO t SELECT gen_random_uuid() FROM generate_series(1, 20000)")
+    region.command("backup", "create", "layered")
+    damaged = max(first.parent.glob("layer-*"))
+    assert damaged != first
+    with open(damaged, "r+b") as file:
+        file.seek(200)
+        file.write(bytes(16))
+    with failing(region.process("storage"), "pread64", [first], when="1..3"):
+        assert region.command("volume", "verify", check=False).returncode != 0
+    until("the damaged layer is replaced", lambda: not damaged.exists(), 60)

@@ -5,6 +5,9 @@ struct RetrySchedule<Key: Hashable & Comparable> {
     private let pauses: ClosedRange<Int64> = 1_000_000_000...60_000_000_000
     private var next: [Key: (at: Int64, pause: Int64)] = [:]
 
+    /// Starts afresh for all that have recovered.
+    mutating func forget(except failed: Set<Key>) { next = next.filter { failed.contains($0.key) } }
+
     /// Which of the `failed` to try now. One that fails again within a minute keeps its pause.
     mutating func due(among failed: Set<Key>, now: Int64) -> [Key] {
         next = next.filter { failed.contains($0.key) || now < $0.value.at + pauses.upperBound }

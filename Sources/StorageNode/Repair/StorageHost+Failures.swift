@@ -52,11 +52,9 @@ extension StorageHost {
         while !isStopping.load(ordering: .acquiring) {
             let (failed, unrepaired) = state.withLock { (Set($0.failed.keys), $0.unrepaired) }
             for node in nodes.due(among: failed, now: bx_monotonic_ns()) { bringBack(node) }
+            repairs.forget(except: unrepaired)
             // Shuffled, because some have to wait for others, which may keep failing.
-            for id in repairs.due(among: unrepaired, now: bx_monotonic_ns()).shuffled() {
-                recheck(id)
-                repair(id)
-            }
+            for id in repairs.due(among: unrepaired, now: bx_monotonic_ns()).shuffled() { recheckAndRepair(id) }
             rest(milliseconds: 250)
         }
     }
@@ -148,12 +146,26 @@ extension StorageHost {
         }
     }
 
+    /// Reads the damaged places on a thread of its own, since that may hang. If it does, the next turn copies anyway.
+    private func recheckAndRepair(_ id: SegmentID) {
+        let segment = state.withLock { state -> HostedSegment? in
+            guard let segment = state.segments[id], !segment.isCopying, !segment.suspects.isEmpty else { return nil }
+            return exchange(&segment.isRechecked, with: true) ? nil : segment
+        }
+        guard let segment else { return repair(id) }
+        startWork("recheck") { [self] in
+            recheck(segment)
+            repair(id)
+        }
+    }
+
     /// Ends a repair without a copy if the damaged places can be read after all, and have not failed before.
-    private func recheck(_ id: SegmentID) {
-        let found = state.withLock { state in state.segments[id].flatMap { $0.isCopying ? nil : ($0, $0.suspects) } }
-        guard let (segment, suspects) = found, segment.layers.recheck(suspects), !suspects.isEmpty else { return }
+    private func recheck(_ segment: HostedSegment) {
+        let (id, suspects) = (segment.id, state.withLock { _ in segment.suspects })
+        let isSound = segment.layers.recheck(suspects)
         state.withLock { state in
-            guard state.segments[id] === segment, segment.suspects == suspects, !segment.lacksLayers,
+            segment.isRechecked = false
+            guard isSound, state.segments[id] === segment, segment.suspects == suspects, !segment.lacksLayers,
                 suspects.isDisjoint(with: segment.cleared), state.unrepaired.remove(id) != nil
             else { return }
             segment.cleared.formUnion(exchange(&segment.suspects, with: []))

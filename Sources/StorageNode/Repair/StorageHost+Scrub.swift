@@ -82,6 +82,11 @@ extension StorageHost {
         if position == ScrubPosition(), !repairManifest(of: segment) { return nil }
         let report = segment.layers.scrub(from: position, bytesMax: Self.scrubBytes)
         if let first = report.damaged.first {
+            // The first may be a passing error, and the others real.
+            let places = report.damaged.flatMap { found in
+                (found.chunks.isEmpty ? [0] : found.chunks).map { ScrubPosition(layer: found.layer.number, chunk: $0) }
+            }
+            state.withLock { _ in segment.suspects.formUnion(places) }
             let damage = LayerStoreError.damaged(layer: first.layer.number, chunk: first.chunks.first, what: first.what)
             noteTrouble(id, segment.layers, damage)
         }
