@@ -121,7 +121,8 @@ def test_postgresql(api, postgres, key):
         with contextlib.closing(connect(api, postgres, sslmode="disable")) as c:
             c.execute("BEGIN")
             # Parse, Bind, an Execute of one row, and Sync.
-            parts = [(b"P", b"\0SELECT n AS part FROM watched\0\0\0"), (b"B", bytes(8)), (b"E", b"\0\0\0\0\1"), (b"S", b"")]
+            parse = b"\0SELECT n AS part FROM watched\0\0\0"
+            parts = [(b"P", parse), (b"B", bytes(8)), (b"E", b"\0\0\0\0\1"), (b"S", b"")]
             os.write(c.fileno(), b"".join(kind + (len(body) + 4).to_bytes(4, "big") + body for kind, body in parts))
             assert reader.find(commandText="AS part FROM")["objectName"] == "public.watched"
         assert (read["dbUserName"], read["databaseName"], read["type"]) == ("app", "shop", "record")

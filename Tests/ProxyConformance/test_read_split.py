@@ -124,7 +124,6 @@ def test_a_retried_batch_runs_the_statements_that_it_named(pair):
         assert until(lambda: port_of(c) == pair.standby.port, 10)
         wire = c.pgconn
         wire.prepare(b"", b"SELECT 'first'")
-        wire.nonblocking = 0
         wire.enter_pipeline_mode()
         wire.send_query_prepared(b"", None)
         wire.send_query_params(b"TABLE fleeting", None)

@@ -30,7 +30,8 @@ def garbling(cluster, garbage):
     relays.daemon_threads = True
     threading.Thread(target=relays.serve_forever, daemon=True).start()
     try:
-        cluster.config.write_text(text.replace(f"port: {cluster.primary.port}}}\n", f"port: {port}}}\n    target_tls: disable\n"))
+        relayed = f"port: {port}}}\n    target_tls: disable\n"
+        cluster.config.write_text(text.replace(f"port: {cluster.primary.port}}}\n", relayed))
         cluster.restart_proxy()
         yield
     finally:

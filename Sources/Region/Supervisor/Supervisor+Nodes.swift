@@ -326,7 +326,7 @@ extension Supervisor {
             if volume.cluster?.state == .creating, !known.contains(where: { $0.cluster == name }) { return [] }
             if let cluster = volume.cluster, isStalled(cluster), try hasJoined(new, cluster) { return [] }
             let groups = members(of: volume, instances)
-            guard !groups.isEmpty else { return ["the writer of \(name) (if it cannot start, delete the cluster)"] }
+            guard !groups.isEmpty else { return ["the writer of \(name)"] }
             return groups.filter { $0.sets.count != 1 || !$0.sets[0].contains(new) }
                 .map { "\(name) g\($0.group)\($0.sets.count > 1 ? " (being filled)" : "")" }
         }
