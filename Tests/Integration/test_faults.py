@@ -371,7 +371,10 @@ def test_many_groups_share_the_memory_for_the_log(make_region, layout):
     region = make_region(layout=layout, arguments=["--group-bytes", "1M", "--journal-bytes", "16M"])
     region.up()
     with region.connect(options="-c statement_timeout=150s") as connection:
-        for number in range(12):
+        # The driver adds a group only at its ticks, of which a fast machine leaves it few.
+        for number in range(500):
+            if number >= 12 and region.cluster()["driver"]["groups"] > 4:
+                break
             connection.execute(
                 f"CREATE TABLE part_{number} AS SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, 4000) i")
         assert connection.execute("SELECT count(DISTINCT body) FROM part_11").fetchone() == (4000,)
