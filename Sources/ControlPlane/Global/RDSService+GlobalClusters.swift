@@ -247,7 +247,7 @@ extension RDSService {
         if target.region == account.region {
             try await checkKey(of: cluster(target.cluster, in: state))
             // The primary's region may not know yet, and would block writes until it gives up.
-            try checkHasInstance(target.cluster, in: state)
+            if target.region != global.primary { try checkHasInstance(target.cluster, in: state) }
         }
         return try await answer(.switchOver(to: target.region), about: global)
     }
