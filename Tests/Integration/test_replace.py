@@ -26,6 +26,14 @@ def region(request, make_region):
     with region.connect() as connection:
         create(connection)
         connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
+        connection.execute("CREATE TABLE more (LIKE ballast)")
+
+        def has_grown():
+            """The driver adds a group only at its ticks, of which a fast machine leaves it few."""
+            if region.cluster()["driver"]["groups"] > 2:
+                return True
+            connection.execute(f"INSERT INTO more {BALLAST}")
+        until("the volume has three groups", has_grown, pause=0.2)
     return region
 
 
