@@ -80,7 +80,7 @@ final class GroupContext {
             topology.writer != self.topology.writer || topology.targets != self.topology.targets
             || topology.members.map(\.target) != self.topology.members.map(\.target)
         let readers = topology.readers(maximumLag: configuration.pool.maxReplicaLagSeconds)
-        let followers = topology.followers(maximumLag: configuration.pool.maxReplicaLagSeconds)
+        let followers = topology.followers(among: readers)
         let readersChanged = readers != self.readers || followers != self.followers
         let silentChanged = topology.silent != self.topology.silent
         self.topology = topology

@@ -26,8 +26,7 @@ struct Topology: Sendable, Equatable {
 
     /// The readers whose log positions can be compared with the writer's. One that does not stream from it may have
     /// gone further on the timeline of an earlier writer.
-    func followers(maximumLag: Double) -> [ProxyConfiguration.Address] {
-        let readers = readers(maximumLag: maximumLag)
+    func followers(among readers: [ProxyConfiguration.Address]) -> [ProxyConfiguration.Address] {
         guard let writer = members.first(where: \.isWriter) else { return readers }
         let following = members.filter { $0.isStreaming && ($0.epoch == nil || $0.epoch == writer.epoch) }
         return following.map(\.target).filter(readers.contains)

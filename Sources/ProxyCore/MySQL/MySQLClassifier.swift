@@ -38,7 +38,6 @@ public struct MySQLClassifier: Sendable {
 
     private func statement(_ token: MySQLScanner.Token, _ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         guard token == .word else { return body(&scanner, &effects) }
-        if Self.rowChanges.contains(where: { scanner.isWord($0) }) { effects.changesRows = true }
         var returns = false
         switch scanner.lowercasedFirst(scanner.tokenStart) {
         case UInt8(ascii: "s"):
@@ -58,6 +57,7 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("case") { effects.beginCompound() }
         case UInt8(ascii: "i"):
             if scanner.isWord("if") { effects.beginCompound() }
+            if scanner.isWord("insert") { effects.changesRows = true }
         case UInt8(ascii: "w"):
             if scanner.isWord("while") { effects.beginCompound() }
         case UInt8(ascii: "e"):
@@ -66,17 +66,20 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("rollback") { return transactionEnd(.rollback, &scanner, &effects) }
             if scanner.isWord("rename") { effects.flags.formUnion([.definition, .renames]) }
             if scanner.isWord("repeat") { effects.beginCompound() }
+            if scanner.isWord("replace") { effects.changesRows = true }
         case UInt8(ascii: "d"):
             if scanner.isWord("drop") { return drop(&scanner, &effects) }
             if scanner.isWord("deallocate") { return deallocate(&scanner, &effects) }
+            if scanner.isWord("delete") { effects.changesRows = true }
         case UInt8(ascii: "a"):
             if scanner.isWord("alter") { alter(scanner, &effects) }
         case UInt8(ascii: "l"):
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
             if scanner.isWord("loop") { effects.beginCompound() }
-            returns = scanner.isWord("load")
+            if scanner.isWord("load") { (returns, effects.changesRows) = (true, true) }
         case UInt8(ascii: "u"):
             if scanner.isWord("unlock") { unlock(scanner, &effects) }
+            if scanner.isWord("update") { effects.changesRows = true }
         case UInt8(ascii: "f"):
             if scanner.isWord("flush") { return flush(&scanner, &effects) }
             if scanner.isWord("for") { effects.beginCompound() }
@@ -102,7 +105,6 @@ public struct MySQLClassifier: Sendable {
         body(&scanner, &effects, returns: returns)
     }
 
-    private static let rowChanges: [StaticString] = ["insert", "update", "delete", "replace", "load"]
     private static let semicolon = MySQLScanner.Token.symbol(UInt8(ascii: ";"))
 
     /// Scans the rest of a statement for keywords that matter in any position. `returns`: the statement stores its
