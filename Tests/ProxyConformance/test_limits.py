@@ -336,18 +336,23 @@ def test_a_mysql_backend_whose_initial_query_has_failed_is_not_lent(maria):
         maria.reconfigure(text)
 
 
-def test_idle_backends_make_room_on_a_server_that_is_full_below_the_limit(cluster):
+def check_idle_backends_make_room(cluster, refusal):
+    """Fills the server, until it says `refusal`, and then logs in another user through the proxy."""
     cluster.restart_proxy()
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(cluster.connect()) for _ in range(4)]
         for statement in ("BEGIN", "SELECT 1", "COMMIT"):
             for c in clients:
                 c.execute(statement)
-        with pytest.raises(psycopg.OperationalError, match="connection slots"):
+        with pytest.raises(psycopg.OperationalError, match=refusal):
             while True:
                 stack.enter_context(cluster.connect(port=cluster.primary.port))
         with cluster.connect(user="old", password="old") as other:
             assert other.execute("SELECT current_user").fetchone() == ("old",)
+
+
+def test_idle_backends_make_room_on_a_server_that_is_full_below_the_limit(cluster):
+    check_idle_backends_make_room(cluster, refusal="connection slots")
 
 
 @pytest.mark.long
@@ -361,14 +366,4 @@ def test_a_full_server_is_recognized_in_another_language(failover_cluster, monke
         settings.write("lc_messages = 'de_DE.UTF-8'\nmax_connections = 20\n")
     monkeypatch.setenv("LOCPATH", str(cluster.directory))
     cluster.primary.start()
-    cluster.restart_proxy()
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(cluster.connect()) for _ in range(4)]
-        for statement in ("BEGIN", "SELECT 1", "COMMIT"):
-            for c in clients:
-                c.execute(statement)
-        with pytest.raises(psycopg.OperationalError, match="Verbindungen"):
-            while True:
-                stack.enter_context(cluster.connect(port=cluster.primary.port))
-        with cluster.connect(user="old", password="old") as other:
-            assert other.execute("SELECT current_user").fetchone() == ("old",)
+    check_idle_backends_make_room(cluster, refusal="Verbindungen")

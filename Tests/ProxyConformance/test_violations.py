@@ -6,6 +6,7 @@ import pymysql
 import pytest
 
 from proxied import free_port, until
+from test_mysql_drivers import one
 
 MARK = "garbled"
 
@@ -41,12 +42,6 @@ def garbling(cluster, garbage):
         relays.server_close()
 
 
-def first_value(connection, text):
-    with connection.cursor() as cursor:
-        cursor.execute(text)
-        return cursor.fetchone()[0]
-
-
 @pytest.mark.parametrize("engine, garbage", [
     pytest.param("cluster", b"I\0\0\0\4" + b"Z\0\0\0\1", id="postgres: a response, then a length below four"),
     pytest.param("maria", b"\1\0\0\1\1" + b"\0\0\0\2" * 3, id="mysql: a column count, then empty packets")])
@@ -55,8 +50,8 @@ def test_the_client_of_a_garbled_backend_is_disconnected(request, engine, garbag
     with concurrent.futures.ThreadPoolExecutor() as thread, garbling(cluster, garbage):
         bystander, client = cluster.connect(), cluster.connect()
         with pytest.raises(cluster.lost):
-            thread.submit(first_value, client, f"SELECT '{MARK}'").result(30)
+            thread.submit(one, client, f"SELECT '{MARK}'").result(30)
         with pytest.raises((cluster.lost, pymysql.err.InterfaceError)):
-            first_value(client, "SELECT 1")
-        assert first_value(bystander, "SELECT 1") == 1
+            one(client, "SELECT 1")
+        assert one(bystander, "SELECT 1") == 1
         assert until(lambda: "backend violated the protocol" in (cluster.directory / "proxy.log").read_text(), 10)
