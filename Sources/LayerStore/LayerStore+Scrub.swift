@@ -153,6 +153,11 @@ extension LayerStore {
         return nil
     }
 
+    /// The starts of the layers whose file or index could not be read.
+    package var lostLayers: [ScrubPosition] {
+        current.all.filter { $0.file.damage != nil }.map { ScrubPosition(layer: $0.layer.number) }
+    }
+
     package var statistics: LayerStatistics {
         let all = current.all
         return LayerStatistics(

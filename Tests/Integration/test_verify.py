@@ -96,6 +96,29 @@ def test_six_copies_that_are_damaged_in_different_places_heal(region):
     becomes_sound(region)
 
 
+@pytest.mark.long
+def test_six_copies_that_have_lost_different_layers_heal_when_they_start(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT i FROM generate_series(1, 10000) i")
+
+    def layers(node):
+        return sorted(region.directory.glob(f"storage/*/{node}/vol-*/g0*/layer-*"))
+    while min(len(layers(node)) for node in NODES) < 2:
+        with region.connect() as connection:
+            connection.execute("CREATE TABLE more AS SELECT md5(i::text) FROM generate_series(1, 200000) i; DROP TABLE more")
+    region.down()
+    for index, node in enumerate(NODES):
+        layers(node)[-(index % 2)].unlink()
+    region.up()
+    until("all are repaired unasked", lambda: damage_counts(region)[1] >= 6, 120, context=lambda: damage_counts(region))
+    becomes_sound(region)
+    region.command("volume", "detach-cache")
+    with region.connect() as connection:
+        assert connection.execute("SELECT count(*) FROM kept").fetchone() == (10000,)
+
+
 def test_a_damaged_journal_is_found_and_repaired(region):
     with region.connect() as connection:
         connection.execute("CREATE TABLE IF NOT EXISTS late (i int)")

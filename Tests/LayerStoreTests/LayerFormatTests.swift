@@ -72,7 +72,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         try store.cut(batches: log.batches, upTo: log.position)
-        let export = try store.export()
+        let export = store.export()
         var description = ByteBuffer()
         export.description.encode(into: &description)
         let expected =

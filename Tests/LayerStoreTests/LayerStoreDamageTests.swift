@@ -190,19 +190,21 @@ import VolumeModel
         #expect(try openStore(scratch.path).layeredLSN == log.position)
     }
 
-    @Test func `a segment that has lost a layer cannot be exported`() throws {
+    @Test func `the export of a segment that has lost a layer is of no use to an empty one`() throws {
         let scratch = Scratch()
         _ = try prepared(scratch.path)
         let newest = try #require(scratch.files.last)
         try FileManager.default.removeItem(atPath: scratch.path + "/" + newest)
         let store = try openStore(scratch.path)
-        #expect(throws: LayerStoreError.self) { try store.export() }
+        #expect(throws: LayerStoreError.self) { try store.export().description.checkWhole() }
+        let other = Scratch()
+        #expect(throws: LayerStoreError.self) { try openStore(other.path).importer(store.export().description) }
     }
 
     @Test func `a refused description does not unlock the store during another import`() throws {
         let scratch = Scratch()
         let (store, _, _) = try prepared(scratch.path)
-        let description = try store.export().description
+        let description = store.export().description
         let importer = try store.importer(description)
         var senseless = description
         senseless.layeredLSN = .zero
@@ -223,7 +225,7 @@ import VolumeModel
         try flip(origin.path + name, at: end - 1)
         try flip(scratch.path + name, at: isSameChunk ? end - 2 : 130)
 
-        let export = try peer.export()
+        let export = peer.export()
         let importer = try store.importer(export.description)
         while let (layer, offset) = importer.wanted {
             if let bytes = try? export.read(layer: layer, offset: offset, count: 1 << 20) {
@@ -234,6 +236,34 @@ import VolumeModel
         }
         #expect((importer.wanted != nil) == isSameChunk)
         guard !isSameChunk else { return }
+        try importer.finish()
+        #expect(try store.scrub().isEmpty)
+        var random = Random(1)
+        for _ in 0..<40 { try LayerStoreModelTests.check(store, tail, log, at: log.position, &random, "mended") }
+    }
+
+    @Test(arguments: [false, true])
+    func `two twins that have lost a layer make a sound copy, unless it is the same one`(isSameLayer: Bool) throws {
+        let (origin, scratch) = (Scratch(), Scratch())
+        let (whole, log, tail) = try prepared(origin.path)
+        _ = try prepared(scratch.path)
+        let names = whole.layers.map { "/layer-" + $0.number.paddedHexadecimal }
+        try FileManager.default.removeItem(atPath: origin.path + names[0])
+        try FileManager.default.removeItem(atPath: scratch.path + names[isSameLayer ? 0 : 1])
+        let (export, store) = try (openStore(origin.path).export(), openStore(scratch.path))
+        #expect(store.lostLayers.count == 1)
+        guard !isSameLayer else {
+            #expect(throws: LayerStoreError.self) { try store.importer(export.description) }
+            return
+        }
+        let importer = try store.importer(export.description)
+        while let (layer, offset) = importer.wanted {
+            if let bytes = try? export.read(layer: layer, offset: offset, count: 1 << 20) {
+                try importer.append(bytes)
+            } else {
+                try #require(try importer.appendOwn(count: 1 << 20))
+            }
+        }
         try importer.finish()
         #expect(try store.scrub().isEmpty)
         var random = Random(1)
@@ -251,7 +281,7 @@ import VolumeModel
         #expect(try store.scrub().count == 1)
         #expect(throws: LayerStoreError.self) { try store.namespace(at: store.layeredLSN, tail: tail) }
 
-        let export = try peer.export()
+        let export = peer.export()
         var bytes = ByteBuffer()
         export.description.encode(into: &bytes)
         var copy = bytes
@@ -286,7 +316,7 @@ import VolumeModel
         let old = Scratch()
         let behind = try openStore(old.path, identity: .test(node: "c1"))
         try behind.cut(batches: Array(log.batches[..<5]), upTo: log.batches[4].0.end)
-        let oldExport = try behind.export()
+        let oldExport = behind.export()
         let useless = try store.importer(oldExport.description)
         while let (layer, offset) = useless.wanted {
             try useless.append(try oldExport.read(layer: layer, offset: offset, count: 30_000))

@@ -30,7 +30,7 @@ package final class SegmentExport: Sendable {
                     at[at.count - 1] + UInt64(Self.frontBytes) + UInt64(row.length) - UInt64(Sealer.tagBytes))
             }
             offsets[live.layer.number] = at
-            lengths.append(at[at.count - 1])
+            lengths.append(live.file.damage == nil ? at[at.count - 1] : SegmentDescription.lost)
         }
         self.offsets = offsets
         live = Dictionary(uniqueKeysWithValues: set.all.map { ($0.layer.number, $0) })
@@ -81,10 +81,18 @@ package struct SegmentDescription: Hashable, Sendable {
     package var retiredLSN: LSN
     package var timelineBase: TimelinePoint?
     package var layers: [LayerDescriptor]
-    /// Length of each layer's plain stream.
+    /// Length of each layer's plain stream, or `lost`.
     package var streamBytes: [UInt64]
 
+    /// The length of a layer whose file or index the exporter cannot read.
+    static let lost = UInt64.max
     private static let magic: UInt64 = 0x3154_524f_5058_4542
+
+    /// - Throws: `damaged` if a layer is lost. Only a segment that has the same layer can use such an export.
+    package func checkWhole() throws(LayerStoreError) {
+        guard let index = streamBytes.firstIndex(of: Self.lost) else { return }
+        throw .damaged(layer: layers[index].number, chunk: nil, what: "its file or index cannot be read")
+    }
 
     /// u64 magic `BEXPORT1`, u64 layered LSN, previous end, retired LSN, timeline base's microseconds and LSN, u32
     /// number of layers; per layer the manifest's row and u64 length of the plain stream. Little-endian.
@@ -134,11 +142,6 @@ package struct SegmentDescription: Hashable, Sendable {
 }
 
 extension LayerStore {
-    /// The segment as it is now, to be copied to a peer.
-    /// - Throws: `damaged`
-    package func export() throws(LayerStoreError) -> SegmentExport {
-        let set = current
-        for live in set.all { try live.checkWhole() }
-        return SegmentExport(set)
-    }
+    /// The segment as it is now, to be copied to a peer. It may have lost layers.
+    package func export() -> SegmentExport { SegmentExport(current) }
 }

@@ -22,11 +22,22 @@ package final class SegmentImporter {
     /// Whether the store is kept busy by this import.
     private var isUnderWay = false
 
-    /// - Throws: `badImport` if the description makes no sense, or while a compaction or another import is under way.
+    /// - Throws: `badImport` if the description makes no sense, if both segments lack one of its layers, or while a
+    ///   compaction or another import is under way.
     init(_ store: LayerStore, _ description: SegmentDescription) throws {
+        try Self.check(description)
+        var description = description
+        let own = store.export().description
+        for (index, layer) in description.layers.enumerated()
+        where description.streamBytes[index] == SegmentDescription.lost {
+            guard let twin = own.twin(of: layer) else {
+                throw LayerStoreError.badImport(
+                    "the peer has lost layer \(layer.number), and this copy has no such layer")
+            }
+            description.streamBytes[index] = twin.length
+        }
         self.store = store
         self.description = description
-        try Self.check(description)
         guard store.becomeBusy() else { throw LayerStoreError.badImport("the segment is busy") }
         isUnderWay = true
         try skipEmptyLayers()
@@ -81,14 +92,11 @@ package final class SegmentImporter {
     ///
     /// - Returns: false unless this segment has the wanted layer too, and can read its next chunk
     package func appendOwn(count: Int) throws -> Bool {
-        let (own, wanted) = (SegmentExport(store.current), description.layers[index])
-        let twin = zip(own.description.layers, own.description.streamBytes).first { layer, length in
-            layer.covers(wanted) && layer.points == wanted.points && layer.bytes == wanted.bytes
-                && length == description.streamBytes[index]
-        }
-        guard let twin, let bytes = try? own.read(layer: twin.0.number, offset: received, count: count) else {
-            return false
-        }
+        let own = store.export()
+        guard let twin = own.description.twin(of: description.layers[index]),
+            twin.length == description.streamBytes[index],
+            let bytes = try? own.read(layer: twin.number, offset: received, count: count)
+        else { return false }
         try append(bytes)
         return true
     }
@@ -124,6 +132,15 @@ package final class SegmentImporter {
         store.namespaceCache.withLock { $0 = nil }
         isUnderWay = false
         store.becomeIdle()
+    }
+}
+
+extension SegmentDescription {
+    /// The layer here that was cut and merged like one of another node, unless it is lost.
+    fileprivate func twin(of other: LayerDescriptor) -> (number: UInt32, length: UInt64)? {
+        zip(layers, streamBytes).first { layer, length in
+            length != Self.lost && layer.covers(other) && layer.points == other.points && layer.bytes == other.bytes
+        }.map { ($0.number, $1) }
     }
 }
 

@@ -48,7 +48,7 @@ extension StorageHost {
             // On a slow disk, one node after another would outlast the caller's patience on every attempt.
             cutLayers(id.groupKey, inParallel: true)
             guard let segment = settledSegment(id) ?? damagedSegment(id) else { continue }
-            let export = try segment.layers.export()
+            let export = segment.layers.export()
             let begun = releasingExports { state -> (UInt64, Floor)? in
                 // Layers are cut before the machine hears of it: only a moment when both agree will do.
                 guard state.segments[id] === segment, export.description.layeredLSN == segment.machine.floor.lsn,

@@ -91,7 +91,7 @@ extension StorageHost {
 
     /// Takes out nodes whose layers end earlier than their journal says, which means that files were removed. They are
     /// not copied back from a peer, because an unmounted disk looks the same. Such a node waits for its files or must
-    /// be replaced or refilled.
+    /// be replaced or refilled. Single layers that failed to open are repaired.
     ///
     /// - Parameter nodes: those that have just replayed their journal. Another one may be in the middle of a refill
     func checkLayers(of nodes: [NodeID]) {
@@ -106,6 +106,11 @@ extension StorageHost {
             if segment.layers.statistics.layers == 0 { disk(of: id.node).removeTree(path) }
             state.withLock { state in
                 if !state.isOut(id.node) { takeOut(id.node, .lostLayers(of: id, in: path, upTo: floor), in: &state) }
+            }
+        }
+        state.withLock { state in
+            for segment in state.segments.values where nodes.contains(segment.id.node) {
+                state.suspect(segment.layers.lostLayers, of: segment)
             }
         }
     }
@@ -141,8 +146,7 @@ extension StorageHost {
         state.withLock { state in
             // During a copy or a replay, the error may concern the previous layers.
             guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return }
-            segment.suspects.insert(ScrubPosition(layer: layer, chunk: chunk ?? 0))
-            if state.unrepaired.insert(id).inserted { state.damaged[id.node, default: 0] += 1 }
+            state.suspect([ScrubPosition(layer: layer, chunk: chunk ?? 0)], of: segment)
         }
     }
 
@@ -215,6 +219,14 @@ extension StorageHost {
             if let layers { noteTrouble(id, layers, error) } else { noteDamage(id, error) }
             throw CallFailure("\(id): \(error)")
         }
+    }
+}
+
+extension StorageHost.State {
+    fileprivate mutating func suspect(_ places: [ScrubPosition], of segment: HostedSegment) {
+        guard !places.isEmpty else { return }
+        segment.suspects.formUnion(places)
+        if unrepaired.insert(segment.id).inserted { damaged[segment.id.node, default: 0] += 1 }
     }
 }
 

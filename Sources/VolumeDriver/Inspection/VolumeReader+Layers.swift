@@ -122,9 +122,9 @@ extension VolumeReader {
                 guard let number: UInt64 = answer.readLittle(), Floor(readingFrom: &answer) != nil else {
                     throw DriverError("malformed response")
                 }
-                return SegmentCopy(
-                    description: try SegmentDescription(decoding: &answer), node: node, number: number,
-                    transport: transport)
+                let description = try SegmentDescription(decoding: &answer)
+                try description.checkWhole()
+                return SegmentCopy(description: description, node: node, number: number, transport: transport)
             } catch {
                 failures.append("\(node): \(error)")
                 if ContinuousClock.now - asked >= PendingCall.limit { avoid(node) }
