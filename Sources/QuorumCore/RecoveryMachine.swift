@@ -108,6 +108,18 @@ public struct RecoveryMachine: Sendable {
         groups = [RecoveringGroup(group: .namespace)]
     }
 
+    /// The nodes whose answers could let the takeover go on.
+    public var awaited: [NodeID] {
+        // A blocked takeover has all its quorums, and any node may have the missing part.
+        let waiting = settled < groups.count ? groups[settled...settled] : groups[...]
+        let nodes = waiting.flatMap { group in
+            (group.tenure?.membership.nodes ?? group.asked).filter { node in
+                phase == .installing ? !group.installed.contains(node) : group.report(of: node) == nil
+            }
+        }
+        return Set(nodes).sorted()
+    }
+
     public mutating func start() -> [RecoveryAction] {
         var actions: [RecoveryAction] = []
         ask(0, hints.first { $0.group == .namespace }?.nodes ?? [], into: &actions)

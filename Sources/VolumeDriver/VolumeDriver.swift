@@ -39,6 +39,7 @@ package final class VolumeDriver: Sendable {
         /// Replies while a recovery runs, and what it is blocked by.
         var replies: [SegmentAnswer] = []
         var obstacle: RecoveryObstacle?
+        var awaited: [NodeID] = []
         /// Nodes whose lost connection no recovery has been told of.
         var disconnected: Set<NodeID> = []
         var required: [GroupID: LSN] = [:]
@@ -317,12 +318,11 @@ package final class VolumeDriver: Sendable {
 
     /// - Parameter isBrief: without the protection groups' members, of which a large volume has very many
     package func status(isBrief: Bool = false) -> DriverStatus {
-        let nodes = transport.nodes
         return core.withLock { core in
             let known = isBrief ? nil : core.writer
             let counters = core.ring?.counters
             let end = core.writer?.end ?? core.vdl
-            var waiting = core.phase == .recovering ? core.takeoverProgress(among: nodes) : nil
+            var waiting = core.phase == .recovering ? core.takeoverProgress : nil
             let now = bx_monotonic_ns()
             // There may be no commit at all, so report only a stall that is long enough to lead to a failover.
             if inTransportSince.load(ordering: .relaxed) < now - 2_000_000_000 {

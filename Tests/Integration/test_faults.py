@@ -277,7 +277,7 @@ def test_crash_during_an_outage(region, bank):
     region.fault("kill-node", "b1")
     waits_and_says_so(region, bank)
     region.fault("crash-writer")
-    region.wait_reason("taking over: needs answers from 4 of 6 nodes")
+    region.wait_reason("taking over: needs answers from 4 of 6 nodes; missing: a1, a2, b1")
     assert commits_stand_still(bank)
     region.heal()
     region.wait_available()

@@ -60,7 +60,7 @@ extension VolumeDriver {
                     switch action {
                     case .send, .create, .pull, .push: break
                     case .release(_, let header): payloads[header] = nil
-                    case .blocked: progress(takeoverProgress)
+                    case .blocked: progress(note(machine.awaited))
                     case .ready(let recovered): return recovered
                     case .lost where held != .none:
                         core.withLock { $0.isOutbid = true }
@@ -87,12 +87,13 @@ extension VolumeDriver {
                 let now = bx_monotonic_ns()
                 if now - lastProgress > 3_000_000_000 {
                     lastProgress = now
-                    progress(takeoverProgress)
+                    progress(note(machine.awaited))
                 }
                 try checkIsWanted()
                 // Last, so that nothing blocks between the check of a permit and its use.
                 if now - lastTick > 100_000_000 {
                     lastTick = now
+                    note(machine.awaited)
                     for node in core.withLock({ exchange(&$0.disconnected, with: []) }) { machine.disconnected(node) }
                     pending += machine.fill(core.withLock { $0.replacements }.vacancies(among: transport.nodes))
                     pending += machine.tick()
@@ -101,10 +102,13 @@ extension VolumeDriver {
         }
     }
 
-    /// What a takeover is waiting for.
-    private var takeoverProgress: String {
-        let nodes = transport.nodes
-        return core.withLock { $0.takeoverProgress(among: nodes) }
+    /// Tells the status which nodes a takeover waits for, and returns its text.
+    @discardableResult
+    private func note(_ awaited: [NodeID]) -> String {
+        core.withLock { core in
+            core.awaited = awaited
+            return core.takeoverProgress
+        }
     }
 
     /// The message that a recovery action sends to a segment, if any.
@@ -125,10 +129,11 @@ extension VolumeDriver {
 }
 
 extension VolumeDriver.Core {
-    func takeoverProgress(among nodes: [NodeID]) -> String {
-        let away = nodes.filter { !reachable.contains($0) }.map(\.description).joined(separator: ", ")
+    /// What a takeover is waiting for.
+    var takeoverProgress: String {
+        let away = awaited.map(\.description).joined(separator: ", ")
         let needed = obstacle.map { "log records that no responding node has: \($0)" }
         return "taking over: needs \(needed ?? "answers from 4 of 6 nodes")"
-            + (away.isEmpty ? "" : "; unreachable: \(away)")
+            + (away.isEmpty ? "" : "; missing: \(away)")
     }
 }
