@@ -448,3 +448,21 @@ def test_a_replacement_without_a_write_quorum_names_the_nodes_to_start(make_regi
         finally:
             command.kill()
             region.heal()
+
+
+@pytest.mark.long
+def test_a_joining_node_does_not_count_for_a_volume_that_is_not_on_it_yet(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    region.fault("kill-az", "c")
+    region.fault("kill-node", "b1")
+    region.wait_nodes("down", ["b1", "c1", "c2"])
+    line = [BOREALIS, "volume", "replace", "b1", "--data", str(region.directory)]
+    with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as command:
+        try:
+            region.wait_nodes("up", ["b3"])
+            refused = region.command("volume", "detach-cache", check=False, timeout=60)
+            assert refused.returncode != 0 and "no write quorum" in refused.stderr, refused.stderr
+        finally:
+            command.kill()
+            region.heal()

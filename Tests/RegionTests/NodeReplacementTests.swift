@@ -40,6 +40,20 @@ import VolumeModel
         }
     }
 
+    @Test func `a volume needs a write quorum in each set of nodes that it is on during a replacement`() throws {
+        try withMetadata { metadata throws in
+            let others = ["a1", "a2", "b1", "c1", "c2"].compactMap(NodeID.init)
+            try metadata.save(others.map { NodeRecord(id: $0, role: "storage", host: "127.0.0.1", port: 1) })
+            func hasQuorum(_ sets: [NodeID]...) throws -> Bool {
+                let membership = Membership(epoch: MembershipEpoch(1), sets: sets)
+                let group = GroupRecord(volume: VolumeID(1), group: .namespace, membership: membership)
+                return try metadata.nodes().mayHaveWriteQuorum(without: others.prefix(2) + [Self.b2], in: [group])
+            }
+            let (old, new) = (others + [Self.b2], others + [Self.b3])
+            #expect(try [hasQuorum(old), hasQuorum(old, new), hasQuorum(new)] == [false, false, true])
+        }
+    }
+
     @Test func `a cancelled replacement cannot complete and is reversed`() throws {
         try withMetadata { metadata throws in
             #expect(try metadata.endReplacement(of: Self.b2, by: Self.b3, isCalledOff: true))

@@ -212,7 +212,11 @@ extension [NodeRecord] {
     }
 
     /// Whether the other nodes can be a write quorum. A joining node and those that it replaces count as one.
-    package func mayHaveWriteQuorum(without lacking: [NodeID]) -> Bool {
+    /// - Parameter groups: of one volume. During a replacement, these tell which of the two it needs.
+    package func mayHaveWriteQuorum(without lacking: [NodeID], in groups: [GroupRecord] = []) -> Bool {
+        // A takeover can fill a smaller set's vacancy.
+        let sets = replaced.isEmpty ? [] : groups.flatMap(\.membership.sets).filter { $0.count == Membership.copies }
+        guard sets.allSatisfy({ $0.count { !lacking.contains($0) } >= Membership.writeQuorum }) else { return false }
         let working = filter { $0.state != .leaving && !lacking.contains($0.id) }
         let changing = working.count { $0.state == .joining || replaced.contains($0.id) }
         return working.count - Swift.max(changing - 1, 0) >= Membership.writeQuorum

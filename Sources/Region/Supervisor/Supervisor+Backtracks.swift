@@ -37,7 +37,7 @@ extension Supervisor {
         if let known = try setup.metadata.backtracks(of: id).first(where: { $0.id == request.id }) {
             return BacktrackReport(volume: "\(try cluster(id).volume)", time: Double(known.moment) / 1_000_000)
         }
-        try checkWriteQuorum(emit: emit)
+        try checkWriteQuorum(of: id, emit: emit)
         try awaken(id)
         let cluster = try cluster(id)
         try checkStandsAlone(cluster, toBe: "backtracked")

@@ -57,7 +57,7 @@ extension Supervisor {
                 "there is no cluster \(name)", remedy: "a deleted cluster may have backups: see `borealis backup list`")
         }
         try checkKeys([volume.dataKey.masterKey, masterKey])
-        try checkWriteQuorum(emit: emit)
+        try checkWriteQuorum(of: name, emit: emit)
         try awaken(name)
         // The clone's engine recovers from the latest checkpoint.
         if let writer = source.writer { settle(writer) }

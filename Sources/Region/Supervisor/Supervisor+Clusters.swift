@@ -346,7 +346,7 @@ extension Supervisor {
     /// - Parameter awaitsActivity: keep the stopped instance while its spool has batches, unless its zone is down
     func removeInstance(_ id: String, awaitsActivity: Bool, emit: (AdminReply) -> Bool) throws {
         if let cluster = try clusterToFailOver(from: id) {
-            try checkWriteQuorum(emit: emit)
+            try checkWriteQuorum(of: cluster, emit: emit)
             try awaken(cluster)
         }
         let stopped: InstanceRecord? = try commandLock.withLock { _ in

@@ -26,7 +26,7 @@ extension Supervisor {
             guard var command = request.volume else { throw Self.unclear }
             let cluster = try clusterID(typed: command.cluster)
             command.cluster = cluster
-            if command.action == .detachCache { try checkWriteQuorum(emit: emit) }
+            if command.action == .detachCache { try checkWriteQuorum(of: cluster, emit: emit) }
             reply.note = try client(forWriterOf: cluster)
                 .send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
                     guard emit($0) else { throw RegionError.disconnected }
@@ -80,8 +80,9 @@ extension Supervisor {
         var reply = AdminReply(ok: true)
         switch command.action {
         case .failover:
-            try checkWriteQuorum(emit: emit)
-            try awaken(clusterID(command.cluster))
+            let cluster = try clusterID(command.cluster)
+            try checkWriteQuorum(of: cluster, emit: emit)
+            try awaken(cluster)
             reply.instance = try failOver(command)
         case .backtrack: reply.backtrack = try goBack(command, emit: emit)
         case .upgrade: try upgrade(command, emit: emit)

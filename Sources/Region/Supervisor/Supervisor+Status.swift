@@ -42,7 +42,9 @@ extension Supervisor {
     }
 
     /// See ``StatusReport/nodesNeeded``.
-    private func nodesNeeded(_ records: [NodeRecord], _ answers: [String: ProcessStatus]) -> [String]? {
+    private func nodesNeeded(_ records: [NodeRecord], _ answers: [String: ProcessStatus], groups: [GroupRecord] = [])
+        -> [String]?
+    {
         let lacking = records.filter { record in
             guard let answer = answers[record.role] else {
                 // One slow disk can delay the answer of a process whose other nodes work.
@@ -51,15 +53,16 @@ extension Supervisor {
             // A node that is up has a reason only if it is cut off.
             return !answer.nodes.contains { $0.node == record.id && $0.state == .up && $0.reason == nil }
         }.map(\.id)
-        return records.mayHaveWriteQuorum(without: lacking) ? nil : lacking.map(\.description)
+        return records.mayHaveWriteQuorum(without: lacking, in: groups) ? nil : lacking.map(\.description)
     }
 
     /// For commands that restart an engine or copy a volume, and would wait for a write quorum halfway through.
     ///
     /// This counts nodes rather than asking the writer, which may be idle, or the only one that is cut off.
-    func checkWriteQuorum(emit: (AdminReply) -> Bool) throws {
+    func checkWriteQuorum(of cluster: String, emit: (AdminReply) -> Bool) throws {
         func look() throws -> RegionError? {
-            nodesNeeded(try setup.metadata.nodes(), processes()).map(RegionError.noWriteQuorum)
+            let groups = try setup.metadata.cluster(cluster).map { try setup.metadata.groups(of: $0.volume) } ?? []
+            return nodesNeeded(try setup.metadata.nodes(), processes(), groups: groups).map(RegionError.noWriteQuorum)
         }
         guard let first = try look() else { return }
         _ = emit(.progress("waiting, because \(first.problem)"))

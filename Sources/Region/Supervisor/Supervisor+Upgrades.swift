@@ -28,7 +28,7 @@ extension Supervisor {
         try awaitTurn(of: request, in: id, as: .upgrading)
         defer { memory.withLock { $0.exchanging[id] = nil } }
         guard try !setup.metadata.backtracks(of: id).contains(where: { $0.id == request }) else { return }
-        try checkWriteQuorum(emit: emit)
+        try checkWriteQuorum(of: id, emit: emit)
         try awaken(id)
         var cluster = try cluster(id)
         let (from, to) = try versions(upgrading: cluster, to: command.majorVersion)
