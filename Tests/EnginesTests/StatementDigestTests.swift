@@ -14,11 +14,14 @@ import Testing
         ("WHERE id IN (1,-2, 3 )", "WHERE id IN (?, ... )"),
         ("VALUES (1, 'a'), (2, 'b'),(3, 'c')", "VALUES (?, ...)"),
         ("SELECT j ? 'k', größe$1 # 2", "SELECT j ? ?, größe$1 # ?"),
+        ("PASSWORD /* /* */ ' */ 'secret'", "PASSWORD ?"),
+        ("PASSWORD --\r'a\nsecret'", "PASSWORD ?"),
     ]
 
     private static let mariadb = [
         (#"SELECT `a 1`, "x\"y" + 'a\'b' # why"#, "SELECT `a 1`, ? + ?"),
         ("INSERT INTO t VALUES (?), (0x1F)", "INSERT INTO t VALUES (?)"),
+        ("SELECT a--'b\nsecret' /* /* */ -- c", "SELECT a--?"),
     ]
 
     @Test(arguments: postgres)
@@ -42,6 +45,8 @@ import Testing
         var session = ActiveSession(wait: nil)
         session.setStatement("CREATE USER a Identified BY 'secret'", of: .mariadb)
         #expect(session.statement == "CREATE USER a Identified BY ?")
+        session.setStatement("SET password\u{301} = 'secret'", of: .mariadb)
+        #expect(!session.statement.contains("secret"))
         session.setStatement("SELECT 'plain'", of: .mariadb)
         #expect(session.statement == "SELECT 'plain'")
     }

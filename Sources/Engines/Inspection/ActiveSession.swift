@@ -31,8 +31,9 @@ package struct ActiveSession: Codable, Hashable, Sendable {
 
     package mutating func setStatement(_ text: String, of engine: EngineKind) {
         let cut = String(decoding: text.utf8.prefix(Self.statementBytesMax), as: UTF8.self).boundingMarks
-        let lowered = cut.lowercased()
+        // Compared as bytes, because a combining mark after the word would hide it from a comparison of characters.
+        let lowered = Array(cut.lowercased().utf8)
         digest = StatementDigest.text(of: cut, for: engine)
-        statement = ["password", "identified"].contains { lowered.contains($0) } ? digest : cut
+        statement = ["password", "identified"].contains { lowered.contains($0.utf8) } ? digest : cut
     }
 }

@@ -18,11 +18,12 @@ package struct StatementDigest {
 
     private mutating func scan() {
         guard let first = rest.first else { return }
-        if skip("--") || (!isPostgres && skip("#")) {
-            skip(past: "\n".utf8)
+        if isAtLineComment {
+            let ends = (isPostgres ? "\n\r" : "\n").utf8
+            _ = take { !ends.contains($0) }
             addBlank()
         } else if skip("/*") {
-            skip(past: "*/".utf8)
+            skipComment()
             addBlank()
         } else if first <= UInt8(ascii: " ") {
             rest.removeFirst()
@@ -39,6 +40,26 @@ package struct StatementDigest {
             digest.append(rest.removeFirst())
             if first == UInt8(ascii: ",") { addBlank() }
             if first == UInt8(ascii: ")") { dropRepeatedRow() }
+        }
+    }
+
+    /// In MariaDB, `--` starts a comment only before white space: `1--1` is 2.
+    private var isAtLineComment: Bool {
+        guard rest.starts(with: "--".utf8) else { return !isPostgres && rest.first == UInt8(ascii: "#") }
+        return isPostgres || rest.dropFirst(2).first ?? 0 <= UInt8(ascii: " ")
+    }
+
+    /// Skips the rest of a `/*` comment. PostgreSQL's can be nested.
+    private mutating func skipComment() {
+        var depth = 1
+        while depth > 0, !rest.isEmpty {
+            if skip("*/") {
+                depth -= 1
+            } else if isPostgres, skip("/*") {
+                depth += 1
+            } else {
+                rest.removeFirst()
+            }
         }
     }
 
