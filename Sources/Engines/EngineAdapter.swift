@@ -85,9 +85,10 @@ package protocol EngineAdapter: Sendable {
     /// Chooses the LSN at which to mount a reader. Calls `find` while the writer's files are in a state from which the
     /// reader can replicate exactly. Returns nil without calling `find` if any durable LSN will do.
     ///
+    /// - Parameter mustBeExact: throw if that state is not reached
     /// - Returns: the result of `find`, and an `obstacle` if that state was not reached. The mount may then prove dead,
-    ///   or differ in non-transactional data.
-    func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)?
+    ///   or silently differ from the writer.
+    func startPoint<P>(mustBeExact: Bool, _ find: () throws -> P) throws -> (found: P, obstacle: String?)?
     /// Prepares the fresh mount of a reader (`settings.replication` has a source) before the engine starts on it. The
     /// changes stay local.
     func prepareReader(root: String) throws

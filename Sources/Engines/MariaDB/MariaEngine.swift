@@ -354,11 +354,11 @@ package struct MariaEngine: EngineAdapter {
 
     package func statements(after old: [String: String]) -> [String] { configuration.statements(after: old) }
 
-    package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? {
+    package func startPoint<P>(mustBeExact: Bool, _ find: () throws -> P) throws -> (found: P, obstacle: String?)? {
         guard let replication = settings.replication, let source = replication.source else { return nil }
         // Use the original CA certificate: the engine's copy is not made until it starts.
         return try MariaHold(source: source, account: replication.account, authority: settings.identity?.authority)
-            .run(find)
+            .run(isRequired: mustBeExact, find)
     }
 }
 

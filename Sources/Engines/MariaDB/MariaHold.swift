@@ -9,8 +9,8 @@ internal import Glibc
 /// sequences that wait in InnoDB's log buffer. At an LSN of this moment, the binlog and the tables agree. The server
 /// releases the hold when the session ends for any reason.
 struct MariaHold {
-    /// How many seconds the writer may take to quiesce while other statements queue behind the hold. A long statement
-    /// on a non-transactional table is not waited for.
+    /// How many seconds the writer may take to quiesce while other statements queue behind the hold. Long DDL, or a
+    /// long statement on a non-transactional table, is not waited for.
     private static let restSeconds = 1
     /// The server ends the hold after this long, so that a frozen reader cannot block commits for hours.
     private static let holdSecondsMax = 20
@@ -24,11 +24,15 @@ struct MariaHold {
 
     /// Runs `body`, with the writer held if it quiesced in time.
     ///
+    /// - Parameter isRequired: throw instead of running `body` without the hold
     /// - Returns: the result of `body`, and why the writer was not held (nil if it was)
-    func run<R>(_ body: () throws -> R) throws -> (found: R, obstacle: String?) {
+    func run<R>(isRequired: Bool, _ body: () throws -> R) throws -> (found: R, obstacle: String?) {
         let session = try open()
         defer { session.leave() }
         let obstacle = try stop(session)
+        if isRequired, let obstacle {
+            throw EngineError("cannot quiesce the writer: \(obstacle)", remedy: "this will be retried")
+        }
         try session.runSyncing("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS, BINARY LOGS")
         let found = try body()
         if obstacle == nil { try session.run("BACKUP STAGE END") }

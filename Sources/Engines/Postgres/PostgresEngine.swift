@@ -96,7 +96,9 @@ package struct PostgresEngine: EngineAdapter {
             to: "\(settings.directory)/pg_ident.conf")
     }
 
-    package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? { nil }
+    package func startPoint<P>(mustBeExact: Bool, _ find: () throws -> P) throws -> (found: P, obstacle: String?)? {
+        nil
+    }
 
     package func readerObstacle(after exit: ChildProcess.Exit) -> String? {
         exit == .code(Self.awaitsCheckpoint) ? "the writer has not completed a checkpoint since its promotion" : nil

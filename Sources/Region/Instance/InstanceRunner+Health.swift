@@ -42,6 +42,7 @@ extension InstanceRunner {
                 }
                 if becomeAvailable(process), engine.settings.replication != nil {
                     startThread("tend") { [self] in tend(process) }
+                    replaceProvisionalMount(of: process)
                 }
                 watchDurability(of: process)
             case .notYet(let text), .silent(let text):

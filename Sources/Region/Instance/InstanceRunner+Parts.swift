@@ -82,29 +82,6 @@ extension InstanceRunner {
         return false
     }
 
-    /// The LSN from which a reader's engine can replicate exactly; nil if any durable LSN will do.
-    func startPoint(_ driver: VolumeDriver) throws -> LSN? {
-        guard role.part == .reader else { return nil }
-        state.withLock { $0.progress = "waiting for the writer" }
-        let point: (found: LSN, obstacle: String?)?
-        do {
-            // Open the connections to the storage nodes first, so that the writer's commits do not wait for that.
-            _ = try driver.newestEnd()
-            point = try engine.startPoint(driver.newestEnd)
-        } catch {
-            // The reader may have to replace a writer that fails to start.
-            countAnsweringNodes()
-            throw ReaderWaits(description: "\(error)")
-        }
-        guard let (lsn, obstacle) = point else { return nil }
-        if let obstacle {
-            logger.warning(
-                "mounting the reader while the writer is busy: non-transactional data may differ until a remount",
-                metadata: ["instance": "\(role.id)", "reason": "\(obstacle)"])
-        }
-        return lsn
-    }
-
     /// The collector for an engine's client activity; nil if there is no activity stream.
     func collector(for engine: any EngineAdapter) -> ActivityCollector? {
         guard let source = engine.activity, let identity = engine.settings.activity else {
@@ -165,9 +142,4 @@ extension InstanceRunner {
         VolumeDriver.disownCache(in: role.directory)
         state.withLock { ($0.dropsCache, $0.driver) = (false, nil) }
     }
-}
-
-/// A reader cannot be mounted yet, for lack of its writer or of storage nodes. This is not the reader's failure.
-struct ReaderWaits: Error, CustomStringConvertible {
-    let description: String
 }

@@ -86,7 +86,7 @@ extension InstanceRunner {
         state.withLock { $0.tending.overrides = engine.settings.overrides }
     }
 
-    private func isOurs(_ process: ChildProcess) -> Bool {
+    func isOurs(_ process: ChildProcess) -> Bool {
         state.withLock { $0.process === process && $0.phase == .available && !$0.isStopping }
     }
 
@@ -291,7 +291,7 @@ extension InstanceRunner {
         process.signal(SIGKILL)
     }
 
-    private func mountAnew(_ process: ChildProcess, _ reason: String) {
+    func mountAnew(_ process: ChildProcess, _ reason: String) {
         logger.notice("remounting the reader", metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
         state.withLock { state in
             state.tending.isRestarting = true

@@ -62,6 +62,9 @@ package final class InstanceRunner: Sendable {
         var isIncomplete = false
         /// Whether the engine has refused the instance's account since the last successful durability check.
         var isLockedOut = false
+        /// Reader: whether its writer was too busy to quiesce for the mount, and the LSN for a mount to replace it.
+        var isMountProvisional = false
+        var exactStart: LSN?
         var upgradeFailure: String?
         var backoff = Backoff()
         var isReleased = false

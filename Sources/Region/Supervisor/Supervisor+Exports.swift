@@ -39,15 +39,12 @@ extension Supervisor {
         var replica = try setup.instance(writer).engine
         let source = ReplicationSource(host: replica.host, port: replica.port)
         replica.replication?.source = source
-        let point = try replica.adapter.startPoint {
+        let point = try replica.adapter.startPoint(mustBeExact: true) {
             let found = try client(forWriterOf: cluster.id).send(AdminRequest(.instances), timeoutSeconds: 2).process
             guard let vdl = found?.instances.first(where: { $0.id == writer.id })?.driver?.vdl else {
                 throw RegionError("\(writer.id) did not report the end of its log", remedy: "this will be retried")
             }
             return vdl
-        }
-        if let obstacle = point?.obstacle {
-            throw RegionError("cannot quiesce \(writer.id): \(obstacle)", remedy: "this will be retried")
         }
         return try point?.found ?? newestPoint(of: cluster)
     }

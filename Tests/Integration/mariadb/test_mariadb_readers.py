@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Readers of a MariaDB cluster: mounted under load they follow row by row, and one of them becomes the writer."""
 
+import concurrent.futures
 import contextlib
 import json
 import time
@@ -379,3 +380,26 @@ def test_a_new_mount_has_the_latest_state_of_a_sequence(make_maria):
             until("the reader is back", lambda old=old: available(region, 1)["readers"][0]["pid"] != old)
             with Connection(available(region, 1)["readers"][0]["url"]) as reader:
                 assert reader.value(state) == writer.value(state)
+
+
+@pytest.mark.long
+def test_a_reader_mounted_while_the_writer_is_busy_is_remounted_afterwards(make_maria):
+    region = make_maria(arguments=["--no-api", "--readers", "1"])
+    region.up()
+    [first] = available(region, 1)["readers"]
+    with region.connect() as writer, region.connect() as busy, concurrent.futures.ThreadPoolExecutor() as pool:
+        writer.execute("CREATE DATABASE d")
+        writer.execute("DO GET_LOCK('gate', 0)")
+        creation = pool.submit(busy.execute, "CREATE TABLE d.t AS SELECT GET_LOCK('gate', 120) AS n")
+        waiting = "SELECT 1 FROM information_schema.processlist WHERE state = 'User lock'"
+        until("the DDL waits", lambda: writer.execute(waiting))
+        kill(first["pid"])
+        await_remounts(region, [first])
+        provisional = available(region, 1)["readers"]
+        writer.execute("DO RELEASE_LOCK('gate')")
+        creation.result()
+    await_remounts(region, provisional)
+    cluster = available(region, 1)
+    assert not compare(cluster["writer"]["url"], cluster["readers"][0]["url"], False)
+    region.wait_logged("storage", "it was mounted while the writer was busy")
+    region.down()
