@@ -21,6 +21,8 @@ extension StorageHost {
         var unlayered: Set<GroupKey> = []
         /// Groups that have gained layers since they were last compacted.
         var uncompacted: Set<GroupKey> = []
+        /// Segments whose last merge did not fit on the disk. They are not merged until their retry is due.
+        var cramped: Set<SegmentID> = []
         /// A group with so many layers that its next cut waits for merging.
         var overgrown: GroupKey?
         /// Volumes in the journal whose data key could not be opened, as with an older key ring. Their entries are kept

@@ -24,7 +24,14 @@ extension StorageHost {
         bx_thread_is_background()
         var pace = AppendPace()
         var postponed: Set<GroupKey> = []
+        var retries = RetrySchedule<SegmentID>()
         while !isStopping.load(ordering: .acquiring) {
+            for id in retries.due(among: state.withLock { $0.cramped }, now: bx_monotonic_ns()) {
+                state.withLock { state in
+                    state.cramped.remove(id)
+                    state.uncompacted.insert(id.groupKey)
+                }
+            }
             let seen = merging.value
             // Take the set before processing it, so that layers cut meanwhile are not missed.
             var keys = state.withLock { exchange(&$0.uncompacted, with: []) }
@@ -55,7 +62,8 @@ extension StorageHost {
 
     /// Merges each segment's layers as long as needed, together with those of peers that hold the same layers.
     private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Merged {
-        var ids = nodes.map { key.segment(on: $0) }[...]
+        let cramped = state.withLock { $0.cramped }
+        var ids = nodes.map { key.segment(on: $0) }.filter { !cramped.contains($0) }[...]
         var merged = Merged.all
         while let id = ids.first, !isStopping.load(ordering: .relaxed) {
             let isBusy = isBusy(&pace)
@@ -82,6 +90,11 @@ extension StorageHost {
             return try layers.compact(
                 horizon: readPoints(of: id).horizon, pins: self.readPoints(of: id).pins, isWriterBusy: isWriterBusy,
                 with: peers.compactMap { settledSegment($0)?.layers })
+        } catch  where StorageFailure(error)?.isFull == true {
+            // A merge needs far more room than a cut, so the node can still take writes.
+            logger.warning("no room to merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])
+            state.withLock { _ = $0.cramped.insert(id) }
+            return nil
         } catch {
             logger.error("cannot merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])
             noteTrouble(id, layers, error)

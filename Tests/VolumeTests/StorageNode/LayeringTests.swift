@@ -44,6 +44,29 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a merge that fills the disk leaves the node online, and is repeated`() throws {
+        let path = Mutex("")
+        let attempts = Atomic(0)
+        let isFull = Atomic(true)
+        @Sendable func fail(_ step: StoreStep) throws {
+            guard step == .layerCreated, F.isOnThread("merge"), isFull.load(ordering: .relaxed) else { return }
+            attempts.add(1, ordering: .relaxed)
+            throw StorageFailure("write", path: path.withLock { $0 }, errno: ENOSPC)
+        }
+        try F.run(onLayerStep: fail) { fixture in
+            path.withLock { $0 = fixture.layers(of: F.a1) }
+            fixture.install([F.a1], on: F.a1)
+            let end = try fixture.append(Self.parts, after: .zero, to: [F.a1])
+            try fixture.wait {
+                try #require(fixture.host.status()[0].state == .up)
+                return attempts.load(ordering: .relaxed) >= 2 && fixture.segment(of: F.a1)?.layered == end.value
+            }
+            let unmerged = try #require(fixture.segment(of: F.a1)?.layers)
+            isFull.store(false, ordering: .relaxed)
+            try fixture.wait { fixture.segment(of: F.a1)?.layers ?? .max < unmerged }
+        }
+    }
+
     @Test func `a part that every node refuses is not kept in memory`() throws {
         try F.run { fixture in
             for node in F.both {
