@@ -83,6 +83,19 @@ def test_each_message_is_exported_once_across_restarts(api, logs, postgres):
 
 
 @pytest.mark.long
+def test_a_new_master_password_stays_out_of_the_log(api):
+    cluster = api.create("aurora-postgresql", DatabaseName="shop")
+    ask(api, cluster, "ALTER ROLE ALL SET log_statement = 'all'")
+    ask(api, cluster, "ALTER ROLE ALL SET log_min_duration_statement = 0")
+    api.rds.modify_db_cluster(DBClusterIdentifier=cluster, MasterUserPassword="another-password", ApplyImmediately=True)
+    api.wait("db_cluster_available", DBClusterIdentifier=cluster)
+    log = (api.region.directory / f"instances/{cluster}-1/engine/postgres.log").read_text()
+    assert "rolvaliduntil" in log, "the region's other statements are logged"
+    assert "SCRAM-SHA-256$" not in log
+    api.delete(cluster)
+
+
+@pytest.mark.long
 def test_slow_statements_of_mariadb(api, logs):
     parameters = api.name("slow")
     api.rds.create_db_cluster_parameter_group(
@@ -116,7 +129,8 @@ def test_enhanced_monitoring(api, logs, postgres):
     stream = found["DbiResourceId"]
     assert found["EnhancedMonitoringResourceArn"].endswith(f"log-group:RDSOSMetrics:log-stream:{stream}")
     event = json.loads(until("there is a sample", lambda: messages(logs, "RDSOSMetrics", logStreamNames=[stream]))[0])
-    api.rds.modify_db_instance(DBInstanceIdentifier=name, MonitoringInterval=0)
+    api.rds.modify_db_cluster(DBClusterIdentifier=postgres, MonitoringInterval=0)
+    assert api.instance(name)["MonitoringInterval"] == 0, "it applies to the instances, although the cluster had it off"
     assert event["instanceID"] == name and event["cpuUtilization"]["total"] + event["cpuUtilization"]["idle"] == pytest.approx(100, abs=0.02)
     assert event["memory"]["total"] == int(open("/proc/meminfo").readline().split()[1])
     disk = os.statvfs(api.region.directory)

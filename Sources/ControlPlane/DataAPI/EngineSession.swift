@@ -18,6 +18,13 @@ struct EngineSession: Sendable {
         -c lock_timeout=\(lockSeconds)s -c statement_timeout=\(statementSeconds)s -c default_transaction_read_only=off \
         -c search_path=pg_catalog
         """
+    /// Keeps a session's later statements out of PostgreSQL's log, even if they fail. Only a superuser may do that.
+    private static let postgresSecrecy = """
+        SELECT set_config('log_statement', 'none', false), set_config('log_min_error_statement', 'panic', false),
+            set_config('log_min_duration_statement', '-1', false), set_config('log_min_duration_sample', '-1', false),
+            set_config('log_transaction_sample_rate', '0', false)
+        FROM pg_roles WHERE rolname = current_user AND rolsuper;
+        """
     /// Only MariaDB executes the `/*M! */` comment; MySQL has no such limit.
     private static let mariaOptions =
         "SET lock_wait_timeout = \(lockSeconds) /*M!, max_statement_time = \(statementSeconds) */"
@@ -41,15 +48,19 @@ struct EngineSession: Sendable {
 
     /// Returns rows of fields. The SQL is piped in, so secrets in it do not appear in the process arguments.
     ///
-    /// - Parameter password: forces password authentication, as for any client; nil uses the socket or `url`
+    /// - Parameters:
+    ///   - preamble: runs first, as a separate query
+    ///   - password: forces password authentication, as for any client; nil uses the socket or `url`
     @discardableResult
-    func run(_ sql: String, password: String? = nil) throws -> [[String]] {
+    func run(_ sql: String, after preamble: String? = nil, password: String? = nil) throws -> [[String]] {
         guard let parts = URLComponents(string: url), let host = parts.host, let port = parts.port else {
             throw ControlError("the engine's address \(url.prefix(20))… is not valid", remedy: "see `borealis status`")
         }
         if kind == .postgres, password == nil, let socketDirectory {
-            return try run(sql, at: PostgresEngine.socket(in: socketDirectory, port: port), as: parts.user ?? "")
+            let socket = PostgresEngine.socket(in: socketDirectory, port: port)
+            return try run(sql, after: preamble, at: socket, as: parts.user ?? "")
         }
+        let sql = (preamble ?? "") + sql
         let password = password ?? parts.password ?? ""
         let output: String
         switch kind {
@@ -86,11 +97,12 @@ struct EngineSession: Sendable {
     }
 
     /// Avoids psql, which would follow a link to another cluster's socket.
-    private func run(_ sql: String, at socket: String, as user: String) throws -> [[String]] {
+    private func run(_ sql: String, after preamble: String?, at socket: String, as user: String) throws -> [[String]] {
         let link = try PostgresLink(
             socket: socket, user: user, majorVersion: offer.majorNumber,
             timeoutMilliseconds: (Self.statementSeconds + 1) * 1000)
         try link.query("SET lock_timeout = '\(Self.lockSeconds)s'; SET statement_timeout = '\(Self.statementSeconds)s'")
+        if let preamble { try link.query(preamble) }
         return try link.rows(sql).map { row in row.map { $0 ?? "" } }
     }
 
@@ -133,7 +145,8 @@ struct EngineSession: Sendable {
             let verifier = Self.literal(PostgresEngine.passwordVerifier(of: password))
             let expired = try run("SELECT 1 FROM pg_roles WHERE rolname = current_user AND rolvaliduntil < now();")
             let renewal = expired.isEmpty ? "" : " VALID UNTIL 'infinity'"
-            try run("ALTER ROLE \(PostgresLink.identifier(user)) PASSWORD \(verifier)\(renewal);")
+            let change = "ALTER ROLE \(PostgresLink.identifier(user)) PASSWORD \(verifier)\(renewal);"
+            try run(change, after: Self.postgresSecrecy)
         case .mariadb:
             // The health check account shares the password. The master user is changed last, because
             // `accepts(password:)` tests that account.

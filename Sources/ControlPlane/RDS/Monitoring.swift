@@ -36,11 +36,15 @@ package struct Monitoring: Codable, Equatable, Sendable {
         return new == Monitoring() ? nil : new
     }
 
-    /// An instance's settings after a change to its cluster's. Only the parts that changed are inherited.
-    static func following(_ own: Monitoring?, from old: Monitoring?, to new: Monitoring?) -> Monitoring? {
+    /// An instance's settings after a change to its cluster's. It inherits the parts that changed or that the request
+    /// names.
+    static func following(
+        _ own: Monitoring?, from old: Monitoring?, to new: Monitoring?, by input: Input
+    ) -> Monitoring? {
+        let keepsInsights = new?.insights == old?.insights && !input.has("EnablePerformanceInsights")
+        let keepsEnhanced = new?.enhanced == old?.enhanced && !input.has("MonitoringInterval")
         let changed = Monitoring(
-            insights: (new?.insights == old?.insights ? own : new)?.insights,
-            enhanced: (new?.enhanced == old?.enhanced ? own : new)?.enhanced)
+            insights: (keepsInsights ? own : new)?.insights, enhanced: (keepsEnhanced ? own : new)?.enhanced)
         return changed == Monitoring() ? nil : changed
     }
 

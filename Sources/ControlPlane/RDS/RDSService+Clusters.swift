@@ -422,7 +422,7 @@ extension RDSService {
             try change(&record, input)
             for member in state.members(of: record.id) {
                 state.instances[member.id]?.monitoring = Monitoring.following(
-                    member.monitoring, from: old.monitoring, to: record.monitoring)
+                    member.monitoring, from: old.monitoring, to: record.monitoring, by: input)
             }
             try changePassword(of: &record, input, in: &state)
             if input.has("NewDBClusterIdentifier") {
