@@ -108,6 +108,8 @@ package protocol EngineAdapter: Sendable {
     func statements(after old: [String: String]) -> [String]
     /// Asks for a clean shutdown that ends sessions.
     var stopSignal: Int32 { get }
+    /// Disconnects the replication clients that a clean shutdown would wait for. The shutdown stays clean.
+    func disconnectReplicas(among processes: [Int32])
     /// Makes a running engine read its configuration again; nil if it cannot.
     var reloadSignal: Int32? { get }
     /// Asks for an immediate exit without a checkpoint.

@@ -514,3 +514,25 @@ def test_a_writer_that_was_stopped_during_crash_recovery_takes_writes_again(reco
     with region.connect() as connection:
         connection.execute("INSERT INTO long VALUES (0)")
         assert connection.execute("SELECT count(*) FROM long").fetchone() == (2000001,)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["physical", "logical"])
+def test_a_hung_replication_client_does_not_hold_up_a_restart(make_region, kind):
+    region = make_region(arguments=["--no-api"])
+    region.up("--set", "wal_sender_timeout=0", "--set", "wal_level=logical")
+    with region.connect() as connection, region.connect(replication="database") as hung:
+        connection.execute("CREATE UNLOGGED TABLE kept AS SELECT 1")
+        if kind == "logical":
+            connection.execute("SELECT pg_create_logical_replication_slot('hung', 'test_decoding')")
+        [lsn] = connection.execute("SELECT pg_current_wal_flush_lsn()").fetchone()
+        source = "SLOT hung LOGICAL" if kind == "logical" else ""
+        hung.pgconn.send_query(f"START_REPLICATION {source} {lsn}".encode())
+        until("it streams", lambda: connection.execute("SELECT FROM pg_stat_replication WHERE state = 'streaming'").rowcount)
+        connection.execute("CREATE TABLE unconfirmed AS SELECT 1")
+        engine = region.writer_pid()
+        region.command("volume", "detach-cache")
+        region.wait_engine(other_than=engine)
+        hung.close()
+    with region.connect() as connection:
+        assert connection.execute("TABLE kept").fetchall() == [(1,)], "the shutdown was clean"

@@ -35,6 +35,8 @@ package struct MariaEngine: EngineAdapter {
 
     /// SIGTERM flushes what is dirty and ends sessions.
     package var stopSignal: Int32 { SIGTERM }
+    /// A shutdown does not wait for replicas.
+    package func disconnectReplicas(among processes: [Int32]) {}
     /// Variables are set by statements.
     package var reloadSignal: Int32? { nil }
     /// Every other signal that ends the server means a clean shutdown or a dump.

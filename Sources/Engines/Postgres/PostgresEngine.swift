@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -40,6 +41,13 @@ package struct PostgresEngine: EngineAdapter {
     package var stopSignal: Int32 { SIGINT }
     package var reloadSignal: Int32? { SIGHUP }
     package var quitSignal: Int32 { SIGQUIT }
+
+    /// A fast shutdown waits until every walsender's client has confirmed all WAL, and accepts no session to end them.
+    package func disconnectReplicas(among processes: [Int32]) {
+        for pid in processes where KernelFile.text("/proc/\(pid)/cmdline").contains(": walsender ") {
+            kill(pid, SIGTERM)
+        }
+    }
 
     package var socketDirectory: String { Self.socketDirectory(in: settings.directory) }
 

@@ -93,7 +93,7 @@ extension InstanceRunner {
         guard isServing, let path = engine.missingSocket else { return false }
         logger.warning(
             "a socket is gone: restarting the engine", metadata: ["instance": "\(role.id)", "path": "\(path)"])
-        process.signal(engine.stopSignal)
+        beginShutdown(of: process)
         return true
     }
 
@@ -107,7 +107,7 @@ extension InstanceRunner {
                 "durability was turned off or cannot be checked: restarting the engine with its configured settings",
                 metadata: ["instance": "\(role.id)", "found": "\(text)"])
             // A clean shutdown makes everything durable that was acknowledged until now.
-            process.signal(engine.stopSignal)
+            beginShutdown(of: process)
             process.wait()
         }
     }
@@ -142,7 +142,7 @@ extension InstanceRunner {
         // Reload any configuration that `reconfigure` has written since the engine started.
         if let signal = engine.reloadSignal { process.signal(signal) }
         // MariaDB can miss a signal during startup.
-        if state.withLock({ $0.tending.isRestarting }) { process.signal(engine.stopSignal) }
+        if state.withLock({ $0.tending.isRestarting }) { beginShutdown(of: process) }
         onChange()
         return true
     }

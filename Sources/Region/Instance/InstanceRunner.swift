@@ -31,6 +31,8 @@ package final class InstanceRunner: Sendable {
     /// An engine that is still starting has nothing to write out, and MariaDB may ignore a signal then, or hang.
     private static let startingMilliseconds = 3_000
     private static let quitMilliseconds = 5_000
+    /// How long a shutdown waits for replicas to catch up. The others resume once the engine is back.
+    private static let replicaPatience: Duration = .seconds(5)
     /// How long to wait after abandoning the driver. Operations still in progress then end by themselves.
     private static let abandonedMilliseconds = 15_000
     /// A failed restore is retried after a delay equal to its duration, capped at this.
@@ -148,7 +150,7 @@ package final class InstanceRunner: Sendable {
         switch how {
         case .cleanly(let milliseconds):
             patience = min(patience, milliseconds)
-            process?.signal(engine.stopSignal)
+            if let process { beginShutdown(of: process) }
             if milliseconds < Self.stopMilliseconds {
                 // A successor is waiting. Whatever the engine has not flushed is recovered from the log.
                 state.withLock { $0.dropsCache = true }
@@ -279,11 +281,23 @@ package final class InstanceRunner: Sendable {
             return (state.process, state.isStarting)
         }
         guard let process else { return }
-        process.signal(engine.stopSignal)
+        beginShutdown(of: process)
         guard isStarting else { return }
         startThread("deadline") {
             waitUntil(timeout: .milliseconds(Self.startingMilliseconds)) { process.poll() != nil }
             process.signal(SIGKILL)
+        }
+    }
+
+    /// Asks the engine for a clean shutdown, which no slow or hung replica may hold up for long.
+    func beginShutdown(of process: ChildProcess) {
+        process.signal(engine.stopSignal)
+        startThread("shutdown") { [self] in
+            waitUntil(timeout: Self.replicaPatience) { process.poll() != nil }
+            let all = EngineProcesses(directory: role.directory, ring: nil, account: role.engine.account)
+            // If the engine has exited meanwhile, these may belong to the next one.
+            guard process.poll() == nil, let found = try? all.list(), process.poll() == nil else { return }
+            engine.disconnectReplicas(among: found)
         }
     }
 
