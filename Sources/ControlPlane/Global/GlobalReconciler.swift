@@ -231,7 +231,7 @@ package actor GlobalReconciler {
         guard Timestamp.now.seconds - transition.began.seconds > Self.catchUpSecondsMax else { return }
         logger.warning(
             "switchover aborted: the target did not catch up in time", metadata: ["global": "\(global.name)"])
-        try await change(global) { $0.transition = nil }
+        try await change(global) { $0.abandonSwitchover() }
     }
 
     /// Changes a document whose decider is this region, unless it has changed since it was read.

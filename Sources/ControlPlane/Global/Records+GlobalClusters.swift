@@ -196,6 +196,12 @@ extension GlobalClusterRecord {
         lossTerm = term.number << 32 | Int(UInt32.random(in: 0 ... .max))
     }
 
+    /// No member has had a heartbeat for as long as the switchover took, so none can be the target of another one yet.
+    mutating func abandonSwitchover() {
+        transition = nil
+        for index in members.indices { members[index].isConnected = false }
+    }
+
     private mutating func begin(with region: String, decidedBy decider: String) {
         primary = region
         term = Term(number: term.number + 1, region: decider)
