@@ -181,7 +181,8 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
                 result.rows = rows
                 return (result, MySQLStatus(rawValue: status))
             }
-            size += row.readableBytes
+            // A NULL is one bit here, but takes as much memory as any value. PostgreSQL sends four bytes per field.
+            size += row.readableBytes + 4 * columns.count
             guard size <= bytesMax else { throw SQLFailure.tooLarge }
             rows.append(try MySQLValue.read(row, columns))
         }

@@ -78,7 +78,8 @@ struct PostgresColumn {
         case 1083: return (92, 15, 6)
         case 1114: return (93, 29, 6)
         case 1184: return (1111, 35, 6)
-        case 1700: return declared < 0 ? (2, 0, 0) : (2, declared >> 16, declared & 0xffff)
+        // The scale is a signed number of 11 bits.
+        case 1700: return declared < 0 ? (2, 0, 0) : (2, declared >> 16, (declared & 0x7ff ^ 0x400) - 0x400)
         default: return (1111, Self.unlimited, 0)
         }
     }

@@ -141,6 +141,8 @@ def test_values_that_only_postgres_has(postgres_data):
     [column] = made["columnMetadata"]
     assert (column["typeName"], column["type"], column["isAutoIncrement"], column["nullable"]) == ("serial", 4, True, 0)
     run("DROP TABLE numbered")
+    scales = run("SELECT 1::numeric(5, -2), 1::numeric(5, 2)", includeResultMetadata=True)["columnMetadata"]
+    assert [column["scale"] for column in scales] == [-2, 2]
     for value, what in [
             ("'1 day'::interval", "the unsupported data type INTERVAL"), ("ARRAY[[1], [2]]", "a multidimensional array")]:
         assert what in postgres_data.refused("UnsupportedResultException", f"SELECT {value}")
@@ -153,6 +155,10 @@ def test_maria_generated_ids(maria_data):
     # As on AWS, matched rows are counted whether or not they change.
     assert maria_data.run("UPDATE numbered SET note = 'a'")["numberOfRecordsUpdated"] == 1
     maria_data.run("DROP TABLE numbered")
+
+
+def test_nulls_count_toward_the_size_of_a_maria_result(maria_data):
+    maria_data.refused("UnsupportedResultException", f"SELECT {', '.join(['NULL'] * 1000)} FROM mysql.seq_1_to_1000")
 
 
 def test_result_formats(data):
@@ -253,6 +259,11 @@ def test_invalid_requests_are_refused(api, data, secret):
     data.refused("DatabaseErrorException", database="nowhere")
     assert "nonsense" in data.refused("DatabaseErrorException", "SELECT nonsense")
     data.refused("UnsupportedResultException", "SELECT repeat('x', 2000000)")
+    data.refused("ValidationException", database="postgres\0user\0app")
+    for text in "1,5", "12abc", "", ".", "1e":
+        data.refused("ValidationException", "SELECT :n", {"n": (text, "DECIMAL")})
+    for text in "-1", "+.5", "1.", "1.5E-1":
+        assert float(data.rows("SELECT :n", {"n": (text, "DECIMAL")})[0][0]) == float(text)
     assert "note" in data.refused("ValidationException", "SELECT :id, :note", {"id": 1})
     for sql, more in {
             "SELECT 1; SELECT 2": {}, " ": {}, "SELECT 1": {"schema": "public"}, "SELECT 2": {"formatRecordsAs": "CSV"},

@@ -157,6 +157,12 @@ import Testing
         #expect(await refusal("CreateDBCluster", input)?.code == "InvalidParameterValue")
     }
 
+    @Test(arguments: ["public", "none"])
+    func `a role name that PostgreSQL reserves cannot be the master user`(name: String) async throws {
+        let input = ServiceFixture.cluster("d").with(["Engine": "aurora-postgresql", "MasterUsername": .string(name)])
+        #expect(await refusal("CreateDBCluster", input)?.code == "InvalidParameterValue")
+    }
+
     @Test(arguments: [("aurora-postgresql", 63), ("aurora-mysql", 64)])
     func `a database name must fit the engine's length limit`(engine: String, lengthMax: Int) async throws {
         func input(_ length: Int) -> AWSValue {

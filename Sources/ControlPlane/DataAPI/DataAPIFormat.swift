@@ -37,9 +37,31 @@ package struct DataAPIFormat: Sendable {
         case (_, .integer(let number)): return .integer(number)
         case (_, .double(let number)): return .double(number)
         case (_, .blob(let bytes)): return .bytes(bytes)
-        case (_, .string(let text)): return .text(text, type)
+        case (_, .string(let text)):
+            guard type != .decimal || isDecimal(text) else {
+                throw fault("ValidationException", "Parameter \"\(parameter["name"]?.string ?? "")\" is not a decimal.")
+            }
+            return .text(text, type)
         default: throw fault("ValidationException", "Array parameters are not supported.")
         }
+    }
+
+    /// MariaDB would silently ignore whatever follows the leading digits, as in `1,5`.
+    private static func isDecimal(_ text: String) -> Bool {
+        var rest = Array(text.utf8)[...]
+        func skip(oneOf bytes: String) -> Bool { rest.first.map(bytes.utf8.contains) == true && rest.popFirst() != nil }
+        func skipDigits() -> Bool {
+            let count = rest.count
+            while skip(oneOf: "0123456789") {}
+            return rest.count < count
+        }
+        _ = skip(oneOf: "+-")
+        let hasWhole = skipDigits()
+        let hasFraction = skip(oneOf: ".") && skipDigits()
+        guard hasWhole || hasFraction else { return false }
+        guard skip(oneOf: "eE") else { return rest.isEmpty }
+        _ = skip(oneOf: "+-")
+        return skipDigits() && rest.isEmpty
     }
 
     // MARK: - Results

@@ -49,7 +49,10 @@ struct DataAPIService: AWSService {
         case .unsupported(let what):
             fault("UnsupportedResultException", "The result contains \(what).")
         case .tooLarge:
-            fault("UnsupportedResultException", "The result exceeds the size limit 1 MB. Ask for fewer rows at a time.")
+            fault(
+                "UnsupportedResultException",
+                "The result exceeds the size limit 1 MB (10 MB as JSON). Ask for fewer rows at a time. "
+                    + "Outside a transaction, the statement may have taken effect. A transaction may have ended.")
         case .disconnected(let reason): fault("DatabaseUnavailableException", "The writer is not available: \(reason).")
         }
     }
@@ -222,6 +225,10 @@ struct DataAPIService: AWSService {
                 "The value of the secret \(secret.id) must be a JSON object with username and password.")
         }
         let database = input.nonEmpty("database")
+        // A NUL would end the name in the login message, and what follows could name another user.
+        guard !(user.username + (database ?? "")).utf8.contains(0) else {
+            throw fault("ValidationException", "The names of the database and the user must not contain NUL.")
+        }
         let standard = cluster.databaseName ?? (cluster.engine == .postgres ? "postgres" : nil)
         return Target(
             engine: cluster.engine,

@@ -147,7 +147,7 @@ extension RDSService {
         }
         // Readers log in as `rdsrepladmin`, which each writer recreates at startup.
         let names = ["rdsadmin", "rdsrepladmin", "mysql", "mariadb.sys", "borealis"]
-        let reserved = names + (engine == .postgres ? ["admin"] : [])
+        let reserved = names + (engine == .postgres ? ["admin", "public", "none"] : [])
         let isSystem = engine == .postgres && name.lowercased().hasPrefix("pg_")
         guard !reserved.contains(name.lowercased()), !isSystem else {
             throw .invalidValue("MasterUsername \(name) cannot be used as it is a reserved word used by the engine")
