@@ -95,12 +95,12 @@ package struct VolumeRestore {
         guard let first = stores[.namespace] else {
             throw ObjectStoreError("the restore point has no files", remedy: "choose another time or snapshot")
         }
-        let timeline = try first.timeline(tail: TailIndex())
+        let timeline = try reading(.namespace) { try first.timeline(tail: TailIndex()) }
         guard let lsn = point.place(of: source.time ?? point.time, in: timeline) else {
             throw ObjectStoreError(
                 "the backups no longer reach back to that time", remedy: "choose another time or snapshot")
         }
-        let namespace = try first.namespace(at: lsn, tail: TailIndex())
+        let namespace = try reading(.namespace) { try first.namespace(at: lsn, tail: TailIndex()) }
         progress("writing the files as of \(lsn)")
         try write(namespace, at: lsn, stores, into: root, as: owner, progress)
     }
@@ -132,6 +132,15 @@ package struct VolumeRestore {
                 sealer: Sealer(dataKey: dataKey, purpose: identity.sealingPurpose), cache: cache)
         }
         return stores
+    }
+
+    /// Reports a damaged layer by the name of its object.
+    private func reading<Value>(_ group: GroupID, _ body: () throws -> Value) throws -> Value {
+        do { return try body() } catch LayerStoreError.damaged(let layer, _, let what) {
+            throw ObjectStoreError(
+                "the backup object \(BackupCatalog.name(volume, group, layer: layer)) is damaged: \(what)",
+                remedy: "run `borealis backup verify` to see which snapshots and times are affected")
+        }
     }
 
     // MARK: - Files
@@ -202,8 +211,11 @@ package struct VolumeRestore {
                 throw failure("write", path)
             }
             // A group that nothing was written to has no layers.
-            guard let store = stores[namespace.group(of: id, chunk: chunk) ?? .namespace] else { continue }
-            let blocks = try store.blocks(file: id, range: block..<next, at: lsn, tail: TailIndex())
+            let group = namespace.group(of: id, chunk: chunk) ?? .namespace
+            guard let store = stores[group] else { continue }
+            let blocks = try reading(group) {
+                try store.blocks(file: id, range: block..<next, at: lsn, tail: TailIndex())
+            }
             var run = ByteBuffer()
             for (index, content) in blocks.enumerated() {
                 if let content { run.writeImmutableBuffer(content) }

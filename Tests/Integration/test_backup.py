@@ -458,6 +458,7 @@ def test_a_restore_that_keeps_failing_ends_at_its_timeout(make_region):
     layer.write_bytes(bytes(layer.stat().st_size))
     with pytest.raises(Failed, match="has made no progress"):
         region.command("backup", "restore", "copy", "--snapshot", "damaged", "--timeout", 8, timeout=90)
+    assert f"{layer.parent.name}/{layer.name} is damaged" in (region.directory / "logs/storage.log").read_text()
 
 
 @pytest.mark.long
