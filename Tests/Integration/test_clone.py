@@ -318,3 +318,16 @@ def test_a_backtrack_does_not_wait_for_a_frozen_reader(make_region):
     region.command("backtrack", "--to", then, timeout=60)
     with region.connect() as connection:
         connection.execute("TABLE kept")
+
+
+@pytest.mark.long
+def test_a_clone_repairs_a_layer_that_is_missing_on_one_node(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("clone", "first")
+    first = min(region.directory.glob("storage/*/b2/vol-*/*/layer-*"), key=lambda path: path.stat().st_mtime)
+    for layer in region.directory.glob(f"storage/*/b2/vol-*/{first.parent.name}/{first.name}"):
+        layer.unlink()
+    with psycopg.connect(clone(region, "second")) as connection:
+        assert connection.execute("SELECT 1").fetchone() == (1,)
+    verify(region, "second")

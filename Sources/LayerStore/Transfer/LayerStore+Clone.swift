@@ -24,7 +24,11 @@ extension LayerStore {
         let set = try withFiles { set in
             try Self.check(set, at: lsn)
             for live in set.all where live.layer.end <= lsn {
-                try directory.link(LayerFormat.name(live.layer.number), of: self.directory)
+                let name = LayerFormat.name(live.layer.number)
+                do { try directory.link(name, of: self.directory) } catch {
+                    guard (try? self.directory.names().contains(name)) == false else { throw error }
+                    throw LayerStoreError.damaged(layer: live.layer.number, chunk: nil, what: "its file is missing")
+                }
             }
         }
         let shared = set.all.filter { $0.layer.end <= lsn }
