@@ -16,8 +16,9 @@ import pytest
 
 from harness.bad_blocks import BLOCK, WornImage
 from harness.bank import SETTINGS, transfers
+from harness.cluster import verify
 from harness.image import FullDisk, Image, without_clusters
-from harness.region import DEADLINE, amcheck, until
+from harness.region import DEADLINE, amcheck, is_alive, until
 
 # The ioctl that maps a file's block to the disk's.
 FIBMAP = 1
@@ -409,3 +410,23 @@ def test_replaying_a_long_journal_takes_no_more_memory_than_writing_it(make_regi
     region.heal()
     region.wait_nodes()
     assert peak_megabytes() < writing + 80  # It also holds one file of 64 MiB.
+
+
+@pytest.mark.long
+def test_a_zone_whose_disk_is_mounted_late_restarts_on_it(make_region):
+    region = without_clusters(make_region(layout="zones", arguments=["--no-api"]))
+    image = Image(region.directory.with_suffix(".image"), region.directory / "storage/storage-b")
+    image.create(2048)
+    try:
+        region.up()
+        region.down()
+        subprocess.run(["umount", image.directory], check=True)
+        region.up()
+        empty = region.process("storage-b")
+        image.mount()
+        until("the process has exited", lambda: not is_alive(empty), 30)
+        region.wait_caught_up()
+        verify(region, "demo")
+    finally:
+        region.destroy(keep=True)
+        image.remove()

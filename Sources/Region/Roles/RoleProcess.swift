@@ -84,6 +84,7 @@ package final class RoleProcess: Sendable {
                 metadata: ["instance": "\(instance.role.id)", "error": "\(error)"])
         }
         try process.host?.start()
+        if let storage = configuration.storage { endProcessWhenRemounted(storage.directory, logger: logger) }
         for instance in process.instances where instance.role.isLocked != true { instance.start() }
         // A crash has left their caches open, and no stop will come.
         for instance in process.instances where instance.role.isLocked == true { instance.lockCache() }
@@ -99,6 +100,18 @@ package final class RoleProcess: Sendable {
         process.stop()
         server.stop()
         withExtendedLifetime(lock) {}
+    }
+
+    /// Exits this process once the directory is on another file system, as when its disk is mounted late. The storage
+    /// host creates files by path, and would overwrite a journal that it has never read.
+    private static func endProcessWhenRemounted(_ directory: String, logger: Logger) {
+        guard let device = FileIdentity(directory)?.device else { return }
+        startThread("mount") {
+            waitUntil(every: .milliseconds(200)) { FileIdentity(directory)?.device ?? device != device }
+            logger.critical(
+                "the storage directory is on another disk now: restarting", metadata: ["directory": "\(directory)"])
+            _exit(1)
+        }
     }
 
     private init(_ configuration: RoleConfiguration, keptIn file: String, logger: Logger) throws {
