@@ -295,9 +295,12 @@ package final class InstanceRunner: Sendable {
         startThread("shutdown") { [self] in
             waitUntil(timeout: Self.replicaPatience) { process.poll() != nil }
             let all = EngineProcesses(directory: role.directory, ring: nil, account: role.engine.account)
-            // If the engine has exited meanwhile, these may belong to the next one.
-            guard process.poll() == nil, let found = try? all.list(), process.poll() == nil else { return }
-            engine.disconnectReplicas(among: found)
+            // Repeated, because a walsender then blocks on sending its error if the client's socket is full.
+            while process.poll() == nil {
+                // If the engine has exited meanwhile, these may belong to the next one.
+                if let found = try? all.list(), process.poll() == nil { engine.disconnectReplicas(among: found) }
+                waitUntil(timeout: .seconds(1)) { process.poll() != nil }
+            }
         }
     }
 
