@@ -430,3 +430,31 @@ def test_a_zone_whose_disk_is_mounted_late_restarts_on_it(make_region):
     finally:
         region.destroy(keep=True)
         image.remove()
+
+
+@pytest.mark.long
+def test_a_merge_leaves_room_for_the_log(make_region):
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount a small file system")
+    region = without_clusters(make_region(layout="zones", arguments=["--no-api"]))
+    disk = FullDisk(region.directory / "storage/storage-a/a1", 300)
+    disk.mount()
+    try:
+        region.up()
+        with region.connect() as connection:
+            connection.execute("CREATE EXTENSION pgcrypto")
+            connection.execute("CREATE TABLE t (noise bytea)")
+
+            def is_refused():
+                """Leaves room for a cut, but not for a large merge, and writes some more."""
+                size = shutil.disk_usage(disk.directory).used + (40 << 20)
+                subprocess.run(["mount", "-o", f"remount,size={size}", disk.directory], check=True)
+                connection.execute("INSERT INTO t SELECT gen_random_bytes(1000) FROM generate_series(1, 4000)")
+                connection.execute("CHECKPOINT")
+                return log.read_text().count("no room to merge layers") >= 3
+            log = region.directory / "logs/storage-a.log"
+            until("merges have been postponed", is_refused, 180, 0.3)
+        assert "the node is offline" not in log.read_text()
+    finally:
+        region.destroy(keep=True)
+        disk.close()

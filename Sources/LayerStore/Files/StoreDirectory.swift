@@ -21,6 +21,9 @@ struct StoreDirectory: Sendable {
         try .open(file(name), mode, on: disk)
     }
 
+    /// Nil if the disk does not tell.
+    var space: DiskSpace? { disk.perform { DiskSpace(at: path) }?.flatMap { $0 } }
+
     func names() throws(LayerStoreError) -> [String] {
         try disk.call("list", path) {
             do throws(FileError) { return try Directory.names(in: path) } catch { errno = error.errno }

@@ -40,10 +40,11 @@ extension LayerStore {
     ///   - isWriterBusy: postpone work that can wait
     ///   - peers: other stores of the same group, with the same horizon and pins. Those with the same layers are
     ///     compacted too, at only the cost of sealing and writing (`LayerTwins`).
+    ///   - mayUse: whether to go on writing, given the bytes that are free on the disk. If not, that fails with ENOSPC.
     /// - Throws: `damaged`, `system`; nothing changed then in this store.
     package func compact(
         horizon: LSN, pins: @autoclosure @escaping () -> [LSN], force: Bool = false, isWriterBusy: Bool = false,
-        with peers: [LayerStore] = []
+        with peers: [LayerStore] = [], mayUse: ((_ free: UInt64) -> Bool)? = nil
     ) throws -> CompactionWork {
         guard becomeBusy() else { return .none }
         defer { becomeIdle() }
@@ -52,7 +53,7 @@ extension LayerStore {
         let set = current
         let end = commonEnd(set, idle)
         // Compare the stores only when there is work to do: most checks find none.
-        func twins() -> LayerTwins { LayerTwins(self, set, idle, through: end, pins: pins) }
+        func twins() -> LayerTwins { LayerTwins(self, set, idle, through: end, pins: pins, mayUse: mayUse) }
         // Only a round drops timestamps, and group 0 may no longer receive anything else that would trigger one.
         let times = set.deltas.filter { $0.layer.end <= min(horizon, end) }.bytes(of: .timeline)
         let plan = try CompactionPlan.next(

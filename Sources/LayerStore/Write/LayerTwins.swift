@@ -16,16 +16,20 @@ struct LayerTwins {
 
     private let members: [Member]
     private let pins: () -> [LSN]
+    private let mayUse: ((UInt64) -> Bool)?
 
     /// - Parameters:
     ///   - set: the first store's
     ///   - others: those whose layers differ are left out
     ///   - end: deltas after it do not matter; they may be cut at any time
     ///   - pins: the LSNs that are currently pinned, in any of the stores
+    ///   - mayUse: as in `LayerWriter`
     init(
-        _ first: LayerStore, _ set: LayerSet, _ others: [LayerStore], through end: LSN, pins: @escaping () -> [LSN]
+        _ first: LayerStore, _ set: LayerSet, _ others: [LayerStore], through end: LSN, pins: @escaping () -> [LSN],
+        mayUse: ((UInt64) -> Bool)?
     ) {
         self.pins = pins
+        self.mayUse = mayUse
         let own = Dictionary(uniqueKeysWithValues: set.all.map { ($0.layer.number, $0.layer.number) })
         members =
             [Member(store: first, numbers: own)]
@@ -36,7 +40,9 @@ struct LayerTwins {
 
     /// - Throws: if the first store cannot write
     func newWriter() throws -> TwinWriter {
-        try TwinWriter([members[0].store.newWriter()] + members.dropFirst().map { try? $0.store.newWriter() })
+        let writers = try [members[0].store.newWriter()] + members.dropFirst().map { try? $0.store.newWriter() }
+        for writer in writers { writer?.mayUse = mayUse }
+        return TwinWriter(writers)
     }
 
     /// Commits the new layers in every store that wrote all of them. A failure of the first store is thrown; any other

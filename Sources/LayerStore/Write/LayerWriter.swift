@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
+internal import Glibc
 internal import Keyring
 internal import LayerCore
 internal import NIOCore
@@ -24,6 +26,8 @@ final class LayerWriter {
     private var pending = ByteBuffer()
     private var written: UInt64 = 0
     private var isFinished = false
+    /// Whether to go on writing, given the bytes that are free on the disk; nil fills the disk.
+    var mayUse: ((_ free: UInt64) -> Bool)?
 
     init(
         _ number: UInt32, directory: StoreDirectory, identity: SegmentID, sealer: Sealer,
@@ -64,6 +68,9 @@ final class LayerWriter {
                 file: chunk.first.file.value, block: chunk.first.block, offset: offset,
                 length: UInt32(pending.readableBytes - before), kind: chunk.kind, flags: chunk.flags))
         while let full = pending.readSlice(length: PageWriter.stageBytes) {
+            if let mayUse, let space = directory.space, !mayUse(space.free) {
+                throw LayerStoreError.system(call: "write", path: directory.path, errno: ENOSPC)
+            }
             try pages.write(full, at: written)
             written += UInt64(PageWriter.stageBytes)
         }

@@ -73,6 +73,7 @@ package final class RoleProcess: Sendable {
         var logger = logger
         logger.logLevel = Logger.Level(rawValue: configuration.logLevel) ?? .info
         logger[metadataKey: "role"] = "\(configuration.role)"
+        if let storage = configuration.storage { endProcessWhenReplaced(storage.directory, logger: logger) }
         let process = try RoleProcess(configuration, keptIn: file, logger: logger)
         // A predecessor's leftover engine must not run beside the new storage nodes or hold resources that they need. A
         // killed engine that hangs in the kernel never runs again, so only its instance, which rechecks, waits for it.
@@ -84,7 +85,6 @@ package final class RoleProcess: Sendable {
                 metadata: ["instance": "\(instance.role.id)", "error": "\(error)"])
         }
         try process.host?.start()
-        if let storage = configuration.storage { endProcessWhenRemounted(storage.directory, logger: logger) }
         for instance in process.instances where instance.role.isLocked != true { instance.start() }
         // A crash has left their caches open, and no stop will come.
         for instance in process.instances where instance.role.isLocked == true { instance.lockCache() }
@@ -102,14 +102,17 @@ package final class RoleProcess: Sendable {
         withExtendedLifetime(lock) {}
     }
 
-    /// Exits this process once the directory is on another file system, as when its disk is mounted late. The storage
-    /// host creates files by path, and would overwrite a journal that it has never read.
-    private static func endProcessWhenRemounted(_ directory: String, logger: Logger) {
-        guard let device = FileIdentity(directory)?.device else { return }
-        startThread("mount") {
-            waitUntil(every: .milliseconds(200)) { FileIdentity(directory)?.device ?? device != device }
-            logger.critical(
-                "the storage directory is on another disk now: restarting", metadata: ["directory": "\(directory)"])
+    /// Exits this process once the path names another directory, as when its disk is mounted late. The storage host
+    /// creates files by path, and would overwrite a journal that it has never read.
+    private static func endProcessWhenReplaced(_ directory: String, logger: Logger) {
+        startThread("directory") { [existing = FileIdentity(directory)] in
+            var first = existing
+            waitUntil(every: .milliseconds(200)) {
+                guard let now = FileIdentity(directory) else { return false }
+                first = first ?? now
+                return now != first
+            }
+            logger.critical("the storage directory was replaced: restarting", metadata: ["directory": "\(directory)"])
             _exit(1)
         }
     }

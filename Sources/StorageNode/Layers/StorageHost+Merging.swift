@@ -78,6 +78,15 @@ extension StorageHost {
         return merged
     }
 
+    /// Whether a merge may go on. A cut that finds the disk full takes its node out, and the nodes may share one disk.
+    private func leavesRoomForCuts(free: UInt64) -> Bool {
+        // For what arrives, and what the merge writes, until the next check.
+        let margin = 4 << 20
+        func fits(_ bytes: Int) -> Bool { free > (bytes + margin) * nodes.count }
+        // The first test spares the lock.
+        return fits(configuration.tailBytesMax) || fits(bytesHeld)
+    }
+
     /// One merge step. Runs under `mergeStep`, so that it never uses a segment that was taken out of service before the
     /// previous step ended.
     /// - Returns: nil if the segment is not in service, or its layers cannot be merged
@@ -89,7 +98,7 @@ extension StorageHost {
             // The pins are the volume's, whichever node was asked for them.
             return try layers.compact(
                 horizon: readPoints(of: id).horizon, pins: self.readPoints(of: id).pins, isWriterBusy: isWriterBusy,
-                with: peers.compactMap { settledSegment($0)?.layers })
+                with: peers.compactMap { settledSegment($0)?.layers }, mayUse: leavesRoomForCuts)
         } catch  where StorageFailure(error)?.isFull == true {
             // A merge needs far more room than a cut, so the node can still take writes.
             logger.warning("no room to merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])
