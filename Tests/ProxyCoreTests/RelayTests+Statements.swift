@@ -220,6 +220,17 @@ extension RelayTests {
         #expect(try other.need(&out) == .backend)
     }
 
+    @Test func `the settings of statements count toward the pool's limit`() throws {
+        let harness = Harness()
+        let settings = SessionSettings(["search_path": .value(String(repeating: "x", count: 4 << 20))])
+        for number in 0..<20 {
+            let (client, backend) = (harness.client(settings), harness.backend())
+            _ = try run(prepare("s", "SELECT \(number)"), of: client, on: backend, messages("1Z"), harness)
+        }
+        // Sixteen fill the table, which is then cleared.
+        #expect(harness.registry.count == 4)
+    }
+
     @Test func `a statement beyond the client's limit pins the session`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())

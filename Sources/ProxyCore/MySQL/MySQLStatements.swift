@@ -55,7 +55,7 @@ public final class MySQLSharedStatement {
 /// All statements of one pool, keyed by their text and the settings that affect its meaning.
 public final class MySQLStatementRegistry {
     public static let capacity = 10_000
-    /// Maximum total bytes of statement text.
+    /// Maximum total bytes of statement texts and their settings.
     static let bytesMost = 64 << 20
 
     private struct Key: Hashable {
@@ -92,7 +92,7 @@ public final class MySQLStatementRegistry {
         let made = MySQLSharedStatement(
             text: copy, database: settings.content.database, parsingKey: key, effects: effects)
         known[Key(settings: key, text: copy)] = made
-        bytes += copy.readableBytes
+        bytes += copy.readableBytes + key.utf8.count
         return made
     }
 

@@ -43,11 +43,12 @@ public final class SharedStatement {
 
     public var serverName: String { "bp\(id)" }
 
-    /// Bytes of its text.
+    /// Bytes of its text and its settings, of which it may hold the only copy.
     var length: Int {
+        let settings = if case .settings(let key) = parsingKey { key.utf8.count } else { 0 }
         switch origin {
-        case .parse(let tail): tail.readableBytes
-        case .sql(let text): text.count
+        case .parse(let tail): return tail.readableBytes + settings
+        case .sql(let text): return text.count
         }
     }
 
