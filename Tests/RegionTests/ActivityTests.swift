@@ -129,6 +129,23 @@ import Testing
         #expect(events.last?["dbUserName"] as? String == "app" && log.contains(message))
     }
 
+    @Test(
+        arguments: [
+            "alice database=hr application_name=x", "rdsrepladmin application_name=", "\u{301}a\" method=md5 ",
+        ],
+        [("", "scram-sha-256"), ("cn=", "ldap")])
+    func `a role's name cannot imitate another login`(role: String, way: (prefix: String, method: String)) throws {
+        for (kind, rest, database) in [("", " database=shop", "shop"), ("replication ", "", "replication")] {
+            let lines = [
+                "connection received: host=10.0.0.9 port=4711",
+                "connection authenticated: identity=\"\(way.prefix)\(role)\" method=\(way.method) (/x/pg_hba.conf:5)",
+                "\(kind)connection authorized: user=\(role)\(rest) application_name=psql",
+            ]
+            let event = try read(.postgres, lines.map { Self.line("LOG:  \($0)") }).events.first
+            #expect(event?["dbUserName"] as? String == role && event?["databaseName"] as? String == database)
+        }
+    }
+
     @Test func `the region's own sessions are not reported`() throws {
         let own = [
             Self.line("LOG:  connection received: host=[local]", session: "b.2"),

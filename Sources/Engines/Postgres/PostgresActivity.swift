@@ -32,6 +32,8 @@ struct PostgresActivity: ActivityReader {
     private struct Session {
         var host: String?
         var port: String?
+        /// The name that authentication has confirmed.
+        var identity: String?
         var user: String?
         var database: String?
         /// Whether this is the region's own session: monitoring over the local socket, or a reader's replication.
@@ -190,13 +192,21 @@ struct PostgresActivity: ActivityReader {
                 host: host, port: Self.part(of: message, from: " port="), isOwn: host == "[local]")
             return
         }
+        if message.hasPrefix("connection authenticated: ") {
+            sessions[event.session]?.identity = Self.identity(in: message)
+            return
+        }
         // Only what comes first can be trusted: the application's name is the client's to choose.
         if message.hasPrefix("connection authorized: ") || message.hasPrefix("replication connection authorized: ") {
             let isReplication = message.hasPrefix("r")
-            let parts = message.replacing(/\ SSL enabled \(.*/, with: "")
-            let next = " application_name="
             var session = sessions[event.session] ?? Session()
-            session.user = Self.part(of: parts, from: "user=", to: isReplication ? next : " database=")
+            // A role's name can imitate the fields that follow it, so it is cut out first.
+            let cut = Array(message.utf8).replacing(
+                "user=\(session.identity ?? "")".utf8, with: "user=".utf8, maxReplacements: 1)
+            let parts = String(decoding: cut, as: UTF8.self)[...].replacing(/\ SSL enabled \(.*/, with: "")
+            let next = " application_name="
+            session.user =
+                session.identity ?? Self.part(of: parts, from: "user=", to: isReplication ? next : " database=")
             session.database = isReplication ? "replication" : Self.part(of: parts, from: " database=", to: next)
             session.isOwn = session.isOwn || isReplication && session.user == replicationUser
             sessions[event.session] = session
@@ -212,6 +222,22 @@ struct PostgresActivity: ActivityReader {
             text.add(identified(event), of: server)
         }
         if event.command == "DISCONNECT" { sessions[event.session] = nil }
+    }
+
+    /// The role in `connection authenticated: identity="app" method=scram-sha-256 (…)`. Nil for a method whose identity
+    /// is not the role's name.
+    private static func identity(in message: Substring) -> String? {
+        // As bytes, because a combining mark in the name would merge with a quote.
+        let bytes = Array(message.utf8)
+        guard let start = bytes.firstRange(of: "=\"".utf8)?.upperBound,
+            let end = bytes[start...].ranges(of: "\" method=".utf8).last
+        else { return nil }
+        let name = bytes[start..<end.lowerBound]
+        switch String(decoding: bytes[end.upperBound...].prefix { $0 != 32 }, as: UTF8.self) {
+        case "scram-sha-256", "md5": return String(decoding: name, as: UTF8.self)
+        case "ldap": return String(decoding: name.trimmingPrefix(TokenVerifier.namePrefix.utf8), as: UTF8.self)
+        default: return nil
+        }
     }
 
     /// The text after `mark`, up to `end` or the end of the text.
