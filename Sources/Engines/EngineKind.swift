@@ -71,10 +71,11 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         let name = settingName(String(text[..<equals].trimmingPrefix(while: \.isWhitespace)))
         let value = String(text[equals...].dropFirst())
         guard !name.isEmpty, name.utf8.allSatisfy("abcdefghijklmnopqrstuvwxyz0123456789_.".utf8.contains),
-            !value.contains(where: { $0.isNewline || $0 == "\0" || (self == .mariadb && $0 == "#") })
+            !value.contains(where: \.isNewline), !value.utf8.contains(0),
+            self != .mariadb || !value.utf8.contains(UInt8(ascii: "#"))
         else { throw malformed }
         // MariaDB reads 4 KB of a line, and takes the rest for another setting.
-        guard self != .mariadb || text.utf8.count <= 4000 else {
+        guard self != .mariadb || MariaConfiguration.escaped(text).utf8.count <= 4000 else {
             throw EngineError(
                 "the value of \(name.prefix(100)) is too long", remedy: "keep a setting within 4000 bytes")
         }

@@ -50,6 +50,14 @@ import Testing
         #expect(!configuration.file(local: []).contains("O_DIRECT\n"))
     }
 
+    @Test func `a value means the same in the option file as at runtime`() {
+        let configuration = MariaConfiguration(overrides: ["init_connect": #"SET @a = 'x\ty'"#], replication: nil)
+        #expect(configuration.file(local: []).contains(#"init_connect = SET @a = 'x\\ty'"#))
+        for value in ["1 #\u{301}", String(repeating: "\\", count: 2100)] {
+            #expect(throws: EngineError.self) { try EngineKind.mariadb.parseSetting("init_connect=\(value)") }
+        }
+    }
+
     @Test func `changes are applied live unless they need a restart or depend on the role`() {
         let old = ["max_allowed_packet": "1024", "wait_timeout": "5", "long_query_time": "1"]
         let new = [

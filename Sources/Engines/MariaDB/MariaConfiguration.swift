@@ -440,9 +440,14 @@ package struct MariaConfiguration: Sendable {
         }
         lines += ["", "# Requested with --set."]
         for (name, value) in overrides.sorted(by: { $0.key < $1.key }) {
-            lines.append("\(Self.optionNames[name] ?? name) = \(value)")
+            lines.append("\(Self.optionNames[name] ?? name) = \(Self.escaped(value))")
         }
         return lines.joined(separator: "\n") + "\n"
+    }
+
+    /// In an option file a backslash starts an escape, whereas `SET GLOBAL` gets the value as it is.
+    static func escaped(_ value: String) -> String {
+        String(String.UnicodeScalarView(value.unicodeScalars.flatMap { $0 == "\\" ? [$0, $0] : [$0] }))
     }
 
     /// For `mariadb-install-db`, which takes each word of a value for an option of its own, and runs some as SQL. What
