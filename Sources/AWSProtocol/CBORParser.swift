@@ -6,6 +6,8 @@
 /// doubles. Tag 1 turns its number into a timestamp. Other tags are ignored and yield their content.
 struct CBORParser {
     private static let depthMax = 64
+    /// A map may take one byte in the request, and a hundred in memory.
+    private static let mapsMax = 100_000
 
     /// What an item begins with.
     private struct Head {
@@ -18,6 +20,7 @@ struct CBORParser {
     }
 
     private var rest: ArraySlice<UInt8>
+    private var maps = 0
 
     init(_ bytes: [UInt8]) { rest = bytes[...] }
 
@@ -101,6 +104,8 @@ struct CBORParser {
     }
 
     private mutating func map(_ count: UInt64?, depth: Int) throws(AWSError) -> [String: AWSValue] {
+        maps += 1
+        guard maps <= Self.mapsMax else { throw Self.malformed("it has too many maps") }
         var left = count
         var entries: [String: AWSValue] = [:]
         while hasMore(&left) {

@@ -80,8 +80,8 @@ package struct IAMPattern: Sendable {
     /// - Parameter context: the values of condition keys, as in `IAMPolicy.Request`. A variable with no value or with
     ///   several values matches nothing.
     package func matches(_ text: String, in context: [String: [String]]) -> Bool {
-        guard let parts = resolved(in: context) else { return false }
         let text = Self.scalars(text, ignoringCase: ignoresCase)
+        guard let parts = resolved(in: context, lengthMax: text.count) else { return false }
         var (part, position) = (0, 0)
         // The backtracking point: after a mismatch, the last `*` consumes one more character.
         var retry: (part: Int, position: Int)?
@@ -104,8 +104,11 @@ package struct IAMPattern: Sendable {
     }
 
     /// Substitutes the variables' values, in which `*` and `?` are literal.
-    private func resolved(in context: [String: [String]]) -> [Part]? {
+    ///
+    /// - Parameter lengthMax: of the text. Values that are longer in total cannot match, and could fill the memory.
+    private func resolved(in context: [String: [String]], lengthMax: Int) -> [Part]? {
         var resolved: [Part] = []
+        var length = 0
         for part in parts {
             guard case .variable(let key, let standard) = part else {
                 resolved.append(part)
@@ -113,7 +116,10 @@ package struct IAMPattern: Sendable {
             }
             let values = context[key] ?? []
             guard let value = values.isEmpty ? standard : values.first, values.count < 2 else { return nil }
-            resolved += Self.scalars(value, ignoringCase: ignoresCase).map(Part.character)
+            let scalars = Self.scalars(value, ignoringCase: ignoresCase)
+            length += scalars.count
+            guard length <= lengthMax else { return nil }
+            resolved += scalars.map(Part.character)
         }
         return resolved
     }

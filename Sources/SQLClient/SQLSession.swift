@@ -91,6 +91,15 @@ package enum SQLParameter: Sendable, Equatable {
     case double(Double)
     case bytes([UInt8])
     case text(String, TextType)
+
+    /// Its approximate size on the wire.
+    package var size: Int {
+        switch self {
+        case .bytes(let bytes): bytes.count
+        case .text(let text, _): text.utf8.count
+        default: 8
+        }
+    }
 }
 
 package enum SQLValue: Sendable, Equatable {

@@ -114,6 +114,12 @@ import Testing
         #expect(error?.code == "SerializationException" && error?.status == 400, "\(note)")
     }
 
+    @Test func `the number of maps is limited`() throws {
+        func body(maps: Int) -> [UInt8] { Self.body("Unknown", "9f" + String(repeating: "a0", count: maps) + "ff") }
+        _ = try decode(body(maps: 50_000))
+        refuse(body(maps: 100_000), "too many")
+    }
+
     @Test func `a value of the wrong type is refused`() {
         for (member, item) in [
             ("Integer", "1a80000000"), ("Integer", "f93c00"), ("Long", "1bffffffffffffffff"), ("Long", "6131"),

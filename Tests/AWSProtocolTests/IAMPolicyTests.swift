@@ -161,6 +161,14 @@ import Testing
         #expect(policy.decide(request) == .notAllowed)
     }
 
+    @Test(arguments: [("abab", true), ("aba", false)])
+    func `a repeated variable can make up the whole text`(text: String, isAllowed: Bool) throws {
+        let policy = try Self.policy(
+            allowing: #""Action": "*", "Resource": "*", "Condition": {"StringLike": {"a:text": "${a:b}*${a:b}"}}"#)
+        let request = IAMPolicy.Request("rds:StopDBCluster", on: "*", context: ["a:b": ["ab"], "a:text": [text]])
+        #expect((policy.decide(request) == .allowed) == isAllowed)
+    }
+
     @Test func `evaluation in advance assumes the worst about conditions`() throws {
         let condition = #""Condition": {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}"#
         let all = #""Action": "*", "Resource": "*""#

@@ -161,6 +161,14 @@ def test_nulls_count_toward_the_size_of_a_maria_result(maria_data):
     maria_data.refused("UnsupportedResultException", f"SELECT {', '.join(['NULL'] * 1000)} FROM mysql.seq_1_to_1000")
 
 
+def test_repeated_maria_placeholders_are_limited(maria_data):
+    sql = f"SELECT 1 IN ({', '.join([':a'] * 2000)})"
+    assert maria_data.rows(sql, {"a": 1}) == [[1]]
+    maria_data.refused("ValidationException", sql, {"a": "x" * 10_000})
+    batch = maria_data.client.batch_execute_statement
+    refused("ValidationException", batch, **maria_data.names, sql=sql, parameterSets=[parameters(a=1)] * 501)
+
+
 def test_result_formats(data):
     sql = "SELECT 1 AS one, 1.50 AS price, NULL AS nothing"
     formatted = data.run(sql, formatRecordsAs="JSON", includeResultMetadata=True)

@@ -44,6 +44,18 @@ def denied(call, **parameters):
     return error.value.response["Error"]["Message"]
 
 
+def test_an_oversized_value_is_refused_before_policies_are_evaluated(api, iam):
+    user = {"UserName": api.name("long")}
+    iam.create_user(**user)
+    key = iam.create_access_key(**user)["AccessKey"]
+    tag = client(api, "rds", key).add_tags_to_resource
+    name = "arn:aws:rds:us-east-1:123456789012:cluster:none"
+    denied(tag, ResourceName=name, Tags=[{"Key": "a", "Value": "x" * 8192}])
+    refused(tag, "InvalidParameterValue", ResourceName=name, Tags=[{"Key": "a", "Value": "x" * 8193}])
+    iam.delete_access_key(**user, AccessKeyId=key["AccessKeyId"])
+    iam.delete_user(**user)
+
+
 def test_a_role_with_its_policies(api, iam):
     """aws_iam_role, aws_iam_role_policy, aws_iam_policy and aws_iam_role_policy_attachment."""
     name = api.name("tf")

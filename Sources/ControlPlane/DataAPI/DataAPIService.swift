@@ -10,6 +10,9 @@ internal import SQLClient
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/data-api.html>.
 struct DataAPIService: AWSService {
     private static let statementLengthMax = 65_536
+    /// MariaDB needs a copy of a value for each placeholder, so a small request could fill the memory.
+    private static let valueBytesMax = 16 << 20
+    private static let batchValuesMax = 1_000_000
 
     /// The server and login that a call resolves to.
     private struct Target: Sendable {
@@ -88,7 +91,11 @@ struct DataAPIService: AWSService {
         let sql = try sql(input)
         let target = try target(input)
         let statement = NamedStatement(sql, for: target.engine)
-        let sets = try (input.raw("parameterSets")?.list ?? []).map { try values($0, of: statement) }
+        let given = input.raw("parameterSets")?.list ?? []
+        guard given.count * statement.names.count <= Self.batchValuesMax else {
+            throw fault("ValidationException", "The batch fills more than \(Self.batchValuesMax) placeholders.")
+        }
+        let sets = try given.map { try values($0, of: statement) }
         guard !sets.isEmpty else { return ["updateResults": []] }
         let isAlone = !input.has("transactionId")
         let bytesMax = DataAPIFormat().bytesMax
@@ -184,9 +191,14 @@ struct DataAPIService: AWSService {
                 throw fault("ValidationException", "Duplicate parameter \(name)")
             }
         }
+        var bytes = 0
         return try statement.names.map { name in
             guard let value = given[name] else {
                 throw fault("ValidationException", "Cannot find parameter: \(name)")
+            }
+            bytes += value.size
+            guard bytes <= Self.valueBytesMax else {
+                throw fault("ValidationException", "The parameters exceed 16 MiB, counting each use of one.")
             }
             return value
         }

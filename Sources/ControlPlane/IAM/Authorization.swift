@@ -13,6 +13,9 @@ struct Authorization: Sendable {
         "PolicyArn": "iam:policyarn", "ExternalId": "sts:externalid", "RoleSessionName": "sts:rolesessionname",
     ]
 
+    /// Matching takes time proportional to the product of two such lengths. No valid ARN or value is longer.
+    private static let valueBytesMax = 8192
+
     let callers: Callers
     let account: Account
 
@@ -45,6 +48,10 @@ struct Authorization: Sendable {
         context["aws:securetransport"] = ["\(isSecure)"]
         var resources = try await service.resources(of: operation, input, by: signer)
         if resources.isEmpty { resources = [CallResource(arn: "*")] }
+        guard (context.values.joined() + resources.map(\.arn)).allSatisfy({ $0.utf8.count <= Self.valueBytesMax })
+        else {
+            throw AWSError.invalidValue("A name or value in the request is longer than \(Self.valueBytesMax) bytes.")
+        }
         for resource in resources {
             let action = resource.action ?? call
             let request = IAMPolicy.Request(action, on: resource.arn, context: context.merging(resource.context) { $1 })
