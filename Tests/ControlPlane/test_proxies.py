@@ -211,6 +211,23 @@ def test_a_proxy_without_target_instances_can_be_modified(api):
     api.delete(cluster)
 
 
+@pytest.mark.long
+def test_clients_stay_while_the_only_instance_is_replaced(api):
+    cluster, name = api.create(), create(api)["DBProxyName"]
+    api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[cluster])
+    wait_registered(api, name)
+    with connect(available(api, name)["Endpoint"]) as client:
+        api.rds.create_db_instance(
+            DBInstanceIdentifier=f"{cluster}-2", DBClusterIdentifier=cluster, Engine="aurora-postgresql",
+            DBInstanceClass="db.r6g.large")
+        api.rds.delete_db_instance(DBInstanceIdentifier=f"{cluster}-1")
+        api.wait("db_instance_deleted", DBInstanceIdentifier=f"{cluster}-1")
+        client.execute("CREATE TABLE written ()")
+    api.rds.delete_db_proxy(DBProxyName=name)
+    until("the proxy is gone", lambda: gone(api, name), 30)
+    api.delete(cluster)
+
+
 def answers(host, **more):
     try:
         with connect(host, **more) as c:

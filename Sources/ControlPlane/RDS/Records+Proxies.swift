@@ -154,7 +154,11 @@ extension DesiredState {
     /// The instances that a proxy routes to.
     func targets(of proxy: ProxyRecord) -> [InstanceRecord] {
         switch proxy.target {
-        case .cluster: cluster(of: proxy).map { members(of: $0.id).filter { $0.status != .deleting } } ?? []
+        case .cluster:
+            // A writer that is being deleted serves until another instance can take over.
+            cluster(of: proxy).map { cluster in
+                members(of: cluster.id).filter { $0.status != .deleting || isWriter($0, of: cluster) }
+            } ?? []
         case .instance(let id): instances.values.filter { $0.resourceID == id }
         case nil: []
         }
