@@ -47,6 +47,24 @@ def test_the_parameters_of_extensions(api):
             assert (listed[setting]["ApplyType"] == "static") == (context == "postmaster"), setting
 
 
+def test_a_switch_of_the_instance_group_does_not_hold_back_the_cluster_group(api):
+    with cluster_with(api, "aurora-postgresql", "15", {"work_mem": "1001"}) as name:
+        api.rds.create_db_parameter_group(
+            DBParameterGroupName=name, DBParameterGroupFamily="aurora-postgresql15", Description="test")
+        api.rds.modify_db_parameter_group(DBParameterGroupName=name, Parameters=[
+            {"ParameterName": "geqo_effort", "ParameterValue": "7", "ApplyMethod": "immediate"}])
+        api.rds.modify_db_instance(DBInstanceIdentifier=f"{name}-1", DBParameterGroupName=name, ApplyImmediately=True)
+        modify(api, name, {"work_mem": "2001"})
+        until("the change is applied", lambda: ask(api, name, "SHOW work_mem") == "2001kB", 30)
+        assert ask(api, name, "SHOW geqo_effort") == "5"
+
+
+def test_a_reset_gives_the_value_that_mariadb_derives_at_its_start(api):
+    with cluster_with(api, "aurora-mysql", "10.11", {"innodb_io_capacity_max": "4000"}) as name:
+        api.rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=name, ResetAllParameters=True)
+        until("it is reset", lambda: ask(api, name, "SELECT @@innodb_io_capacity_max") == 2000, 30)
+
+
 def test_a_logical_slot_survives_a_failover(api):
     with cluster_with(api, "aurora-postgresql", "15", {"rds.logical_replication": "1"}) as name:
         ask(api, name, "SELECT pg_create_logical_replication_slot('changes', 'test_decoding')")

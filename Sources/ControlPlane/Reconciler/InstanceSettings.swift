@@ -39,14 +39,19 @@ struct InstanceSettings {
         var now: Set<String> = []
         var (clusterWaits, instanceWaits) = (false, false)
         let catalog = state.catalogs[cluster.family]
-        let sameGroups =
-            applied.clusterGroup == cluster.parameterGroup && applied.instanceGroup == instance.parameterGroup
+        let clusterSwapped = applied.clusterGroup != cluster.parameterGroup
+        let instanceSwapped = applied.instanceGroup != instance.parameterGroup
+        /// A new group takes effect at a reboot. A value that no group sets may have been in a former one.
+        func isOfSwappedGroup(_ name: String) -> Bool {
+            if instanceValues[name] != nil { return instanceSwapped }
+            return clusterSwapped || instanceSwapped && clusterValues[name] == nil
+        }
         for name in Set(wanted.keys).union(applied.settings.keys)
         where wanted[name] != applied.settings[name] && name != ActivityIdentity.setting {
             let parameter = catalog?.parameters.first { $0.name.lowercased() == name }
             let resetLevel = applied.pendingResets?[name]
             let waits = resetLevel != nil || values[name]?.waitsForReboot == true
-            if sameGroups, !waits, parameter?.isDynamic == true {
+            if !isOfSwappedGroup(name), !waits, parameter?.isDynamic == true {
                 now.insert(name)
             } else if instanceValues[name] != nil || resetLevel == .instance {
                 instanceWaits = true
@@ -55,8 +60,6 @@ struct InstanceSettings {
             }
         }
         changesNow = now
-        let clusterSwapped = applied.clusterGroup != cluster.parameterGroup
-        let instanceSwapped = applied.instanceGroup != instance.parameterGroup
         clusterStatus = clusterWaits || clusterSwapped ? Self.pendingReboot : Self.inSync
         instanceStatus =
             instanceWaits || instanceSwapped ? Self.pendingReboot : now.isEmpty ? Self.inSync : "applying"

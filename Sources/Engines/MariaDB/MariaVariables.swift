@@ -24,13 +24,17 @@ package enum MariaVariables {
         "collation_connection",
     ]
 
+    /// Where DEFAULT would mean something else: the zone that the server was started with, and no limit.
+    private static let defaults = [
+        "time_zone": "SYSTEM", "innodb_io_capacity_max": "GREATEST(2000, 2 * @@innodb_io_capacity)",
+    ]
+
     /// Whether a variable is changed at runtime, provided that the server does not treat it as read-only.
     package static func isDynamic(_ name: String) -> Bool { !lasting.contains(where: name.hasPrefix) }
 
     /// - Parameter value: in option file syntax; nil for the server's own default
     package static func statement(setting name: String, to value: String?) -> String {
-        // For `time_zone`, DEFAULT means the value that the server was started with.
-        "SET GLOBAL `\(name)` = \(value.map(expression) ?? (name == "time_zone" ? "SYSTEM" : "DEFAULT"))"
+        "SET GLOBAL `\(name)` = \(value.map(expression) ?? defaults[name] ?? "DEFAULT")"
     }
 
     /// Unit suffixes are valid only in options, and SET does not accept quoted numbers or booleans.
