@@ -13,7 +13,9 @@ package struct DiskSpace: Sendable {
     }
 
     /// Queries the file system that holds `path`; nil if `statvfs` fails.
-    package init?(at path: String) {
+    ///
+    /// - Parameter countsReserve: whether the blocks that are reserved for root count as free
+    package init?(at path: String, countsReserve: Bool = false) {
         var system = statvfs()
         guard statvfs(path, &system) == 0 else { return nil }
         // A tmpfs without a limit reports no size.
@@ -21,6 +23,7 @@ package struct DiskSpace: Sendable {
             self.init(size: 1 << 62, free: 1 << 62)
             return
         }
-        self.init(size: UInt64(system.f_blocks * system.f_frsize), free: UInt64(system.f_bavail * system.f_frsize))
+        let free = countsReserve ? system.f_bfree : system.f_bavail
+        self.init(size: UInt64(system.f_blocks * system.f_frsize), free: UInt64(free * system.f_frsize))
     }
 }

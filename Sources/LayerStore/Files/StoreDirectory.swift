@@ -21,8 +21,8 @@ struct StoreDirectory: Sendable {
         try .open(file(name), mode, on: disk)
     }
 
-    /// Nil if the disk does not tell.
-    var space: DiskSpace? { disk.perform { DiskSpace(at: path) }?.flatMap { $0 } }
+    /// What this process can use; nil if the disk does not tell.
+    var space: DiskSpace? { disk.perform { DiskSpace(at: path, countsReserve: geteuid() == 0) }?.flatMap { $0 } }
 
     func names() throws(LayerStoreError) -> [String] {
         try disk.call("list", path) {

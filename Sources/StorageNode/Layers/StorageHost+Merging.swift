@@ -26,12 +26,7 @@ extension StorageHost {
         var postponed: Set<GroupKey> = []
         var retries = RetrySchedule<SegmentID>()
         while !isStopping.load(ordering: .acquiring) {
-            for id in retries.due(among: state.withLock { $0.cramped }, now: bx_monotonic_ns()) {
-                state.withLock { state in
-                    state.cramped.remove(id)
-                    state.uncompacted.insert(id.groupKey)
-                }
-            }
+            resumeMerging(of: retries.due(among: state.withLock { $0.cramped }, now: bx_monotonic_ns()))
             let seen = merging.value
             // Take the set before processing it, so that layers cut meanwhile are not missed.
             var keys = state.withLock { exchange(&$0.uncompacted, with: []) }
@@ -45,6 +40,18 @@ extension StorageHost {
                 }
             }
             merging.wait(seen: seen, milliseconds: 250)
+        }
+    }
+
+    /// Retries segments that had no room. Long tails are cut first: room is kept for their size in memory, which may be
+    /// far more than they need, and an idle volume would keep them forever.
+    private func resumeMerging(of ids: [SegmentID]) {
+        guard !ids.isEmpty else { return }
+        let long = state.withLock { $0.tails.filter { $0.value.bytes > 1 << 20 }.keys }
+        for key in long { cutLayers(key, inParallel: false) }
+        state.withLock { state in
+            state.cramped.subtract(ids)
+            state.uncompacted.formUnion(ids.map(\.groupKey))
         }
     }
 
