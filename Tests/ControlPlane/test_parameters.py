@@ -58,6 +58,14 @@ def test_a_switch_of_the_instance_group_does_not_hold_back_the_cluster_group(api
         until("the change is applied", lambda: ask(api, name, "SHOW work_mem") == "2001kB", 30)
         assert ask(api, name, "SHOW geqo_effort") == "5"
 
+        api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+        api.rds.modify_db_instance(
+            DBInstanceIdentifier=f"{name}-1", DBParameterGroupName="default.aurora-postgresql15", ApplyImmediately=True)
+        modify(api, name, {"work_mem": "3001", "geqo_effort": "3"})
+        until("the change is applied", lambda: ask(api, name, "SHOW work_mem") == "3001kB", 30)
+        assert ask(api, name, "SHOW geqo_effort") == "7", "the former group overrides it until the reboot"
+
 
 def test_a_reset_gives_the_value_that_mariadb_derives_at_its_start(api):
     with cluster_with(api, "aurora-mysql", "10.11", {"innodb_io_capacity_max": "4000"}) as name:

@@ -53,6 +53,7 @@ import Testing
     @Test func `a value means the same in the option file as at runtime`() {
         let configuration = MariaConfiguration(overrides: ["init_connect": #"SET @a = 'x\ty'"#], replication: nil)
         #expect(configuration.file(local: []).contains(#"init_connect = SET @a = 'x\\ty'"#))
+        #expect(MariaVariables.statement(setting: "init_connect", to: #""DO 1""#).hasSuffix("= 'DO 1'"))
         for value in ["1 #\u{301}", String(repeating: "\\", count: 2100)] {
             #expect(throws: EngineError.self) { try EngineKind.mariadb.parseSetting("init_connect=\(value)") }
         }

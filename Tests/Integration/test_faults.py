@@ -528,7 +528,8 @@ def test_a_hung_replication_client_does_not_hold_up_a_restart(make_region, kind)
         [lsn] = connection.execute("SELECT pg_current_wal_flush_lsn()").fetchone()
         source = "SLOT hung LOGICAL" if kind == "logical" else ""
         hung.pgconn.send_query(f"START_REPLICATION {source} {lsn}".encode())
-        until("it streams", lambda: connection.execute("SELECT FROM pg_stat_replication WHERE state = 'streaming'").rowcount)
+        streams = "SELECT FROM pg_stat_replication WHERE state = 'streaming'"
+        until("it streams", lambda: connection.execute(streams).rowcount)
         # More than the socket holds.
         connection.execute("CREATE TABLE unconfirmed AS SELECT repeat('x', 1000) FROM generate_series(1, 30000)")
         engine = region.writer_pid()

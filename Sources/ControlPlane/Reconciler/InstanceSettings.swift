@@ -41,10 +41,13 @@ struct InstanceSettings {
         let catalog = state.catalogs[cluster.family]
         let clusterSwapped = applied.clusterGroup != cluster.parameterGroup
         let instanceSwapped = applied.instanceGroup != instance.parameterGroup
-        /// A new group takes effect at a reboot. A value that no group sets may have been in a former one.
+        let former = state.parameterGroups[ParameterGroupRecord.id(.instance, applied.instanceGroup)]
+        let formerValues = EngineOffer.isDefaultGroup(applied.instanceGroup) ? [:] : former?.values
+        /// A new group takes effect at a reboot. Until then the former one applies, and a deleted one may have set
+        /// anything.
         func isOfSwappedGroup(_ name: String) -> Bool {
             if instanceValues[name] != nil { return instanceSwapped }
-            return clusterSwapped || instanceSwapped && clusterValues[name] == nil
+            return clusterSwapped || instanceSwapped && (formerValues == nil || formerValues?[name] != nil)
         }
         for name in Set(wanted.keys).union(applied.settings.keys)
         where wanted[name] != applied.settings[name] && name != ActivityIdentity.setting {

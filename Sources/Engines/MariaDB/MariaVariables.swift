@@ -37,8 +37,9 @@ package enum MariaVariables {
         "SET GLOBAL `\(name)` = \(value.map(expression) ?? defaults[name] ?? "DEFAULT")"
     }
 
-    /// Unit suffixes are valid only in options, and SET does not accept quoted numbers or booleans.
-    private static func expression(_ value: String) -> String {
+    /// Only options have unit suffixes and enclosing quotes, and SET does not accept quoted numbers or booleans.
+    private static func expression(_ option: String) -> String {
+        let value = option.wholeMatch(of: /(['"])(.*)\1/).map { String($0.2) } ?? option
         let pattern = /(true|false|[-+]?[0-9]*\.?[0-9]+(?:e[-+]?[0-9]+)?)([KMG]?)/.ignoresCase()
         guard let number = value.wholeMatch(of: pattern) else { return MariaAccounts.literal(value) }
         let shift = ["K": 10, "M": 20, "G": 30][number.2.uppercased()]

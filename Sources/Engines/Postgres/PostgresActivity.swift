@@ -224,8 +224,8 @@ struct PostgresActivity: ActivityReader {
         if event.command == "DISCONNECT" { sessions[event.session] = nil }
     }
 
-    /// The role in `connection authenticated: identity="app" method=scram-sha-256 (…)`. Nil for a method whose identity
-    /// is not the role's name.
+    /// The role in `connection authenticated: identity="app" method=scram-sha-256 (…)`. Nil for a method whose
+    /// identity is not the role's name.
     private static func identity(in message: Substring) -> String? {
         // As bytes, because a combining mark in the name would merge with a quote.
         let bytes = Array(message.utf8)
