@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import socket
 import urllib.error
 import urllib.request
 
@@ -99,6 +100,22 @@ def test_an_unreachable_receiver_blocks_no_other_and_misses_nothing(api, sns, to
         until("the control plane has restarted", lambda: api.region.process("control") not in (None, old), 60)
         until("the second subscriber has every message", lambda: texts(away) == list("abc"), 60)
         api.wait_answers()
+
+
+@pytest.mark.long
+def test_silent_receivers_do_not_starve_a_confirmed_one(api, sns, topic, receiver):
+    subscribe(sns, topic, receiver)
+    with socket.create_server(("127.0.0.1", 0), backlog=1000) as silent:
+        address = f"http://127.0.0.1:{silent.getsockname()[1]}"
+        others = [sns.create_topic(Name=api.name("topic"))["TopicArn"] for _ in range(20)]
+        for other in others:
+            for path in range(20):
+                sns.subscribe(TopicArn=other, Protocol="http", Endpoint=f"{address}/{path}")
+        for text in "abcde":
+            sns.publish(TopicArn=topic, Message=text)
+            until("the message arrives", lambda text=text: text in texts(receiver), 30)
+        for other in others:
+            sns.delete_topic(TopicArn=other)
 
 
 def test_raw_messages_and_the_end_of_a_subscription(sns, topic, receiver):

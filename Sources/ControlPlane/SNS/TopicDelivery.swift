@@ -41,8 +41,13 @@ actor TopicDelivery {
                 let seen = keeper.version
                 let isBusy = keeper.state.mayFeedTopics(now: .now)
                 if isBusy { await feed() }
-                for receiver in Set(keeper.state.waitingMessages.values.flatMap(\.undelivered))
-                where receivers.isFree(receiver) && receivers.busy.count < Self.deliveriesMax {
+                let state = keeper.state
+                let unconfirmed = Set(state.topics.values.flatMap(\.subscribers).filter { !$0.isConfirmed }.map(\.arn))
+                for receiver in Set(state.waitingMessages.values.flatMap(\.undelivered))
+                where receivers.isFree(receiver) {
+                    // Receivers that may never answer must not starve the others.
+                    let isDoubtful = unconfirmed.contains(receiver) || receivers.hasFailed(receiver)
+                    guard receivers.busy.count < Self.deliveriesMax / (isDoubtful ? 2 : 1) else { continue }
                     receivers.begin(receiver)
                     group.addTask { await self.serve(receiver) }
                 }

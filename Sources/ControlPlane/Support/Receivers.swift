@@ -11,6 +11,9 @@ struct Receivers {
     /// Whether a delivery to the receiver can start now.
     func isFree(_ id: String) -> Bool { !busy.contains(id) && pauses[id].map { $0.end <= .now } ?? true }
 
+    /// Whether the last delivery to the receiver has failed.
+    func hasFailed(_ id: String) -> Bool { pauses[id] != nil }
+
     mutating func begin(_ id: String) { busy.insert(id) }
 
     /// - Parameter isTaken: true if the delivery is finished, false if it must be retried
