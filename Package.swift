@@ -165,7 +165,7 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "MySQLWire", "PostgresWire", "ProxyCore",
-                "SQLClient", "Files", "Threads", "ClientText", "Accepting", hummingbird, hummingbirdCore,
+                "SQLClient", "Files", "Threads", "ClientText", "Accepting", "CBorealis", hummingbird, hummingbirdCore,
                 hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1,
                 nioSSL, logging,
             ], swiftSettings: management),

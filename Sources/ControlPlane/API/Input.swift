@@ -73,6 +73,13 @@ struct Input: Sendable {
         return items
     }
 
+    /// A list's items; empty if the member is absent.
+    func structures(_ name: String, countMax: Int) throws(AWSError) -> [Input] {
+        let items = structures(name) ?? []
+        guard items.count <= countMax else { throw .invalidValue("\(name) must have at most \(countMax) items.") }
+        return items
+    }
+
     func integer(_ name: String, in range: ClosedRange<Int>) throws(AWSError) -> Int? {
         guard let number = integer(name) else { return nil }
         guard range.contains(number) else {

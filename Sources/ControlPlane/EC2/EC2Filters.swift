@@ -12,12 +12,18 @@ struct EC2Filters<Item> {
     init(
         _ input: Input, _ properties: [String: (Item) -> [String]], tags: @escaping (Item) -> [Tag]
     ) throws(AWSError) {
-        for filter in input.structures("Filters") ?? [] {
+        // AWS's limit, for all filters together.
+        var valuesLeft = 200
+        for filter in try input.structures("Filters", countMax: 50) {
             let name = filter.string("Name") ?? ""
             guard let property = properties[name] ?? Self.tagProperty(name, tags) else {
                 throw .invalidValue("The filter '\(name.prefix(100))' is invalid")
             }
-            let patterns = (filter.strings("Values") ?? []).compactMap { IAMPattern(wildcards: $0) }
+            let values = filter.strings("Values") ?? []
+            valuesLeft -= values.count
+            guard valuesLeft >= 0 else { throw AWSError("FilterLimitExceeded", "Specify at most 200 filter values.") }
+            try filter.limit(["Values": 256])
+            let patterns = values.compactMap { IAMPattern(wildcards: $0) }
             tests.append { item in
                 property(item).contains { value in patterns.contains { $0.matches(value, in: [:]) } }
             }

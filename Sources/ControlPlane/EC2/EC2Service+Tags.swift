@@ -10,11 +10,14 @@ extension EC2Service {
             return try await service.changeTags(input) { $0.merging(added) }
         },
         "DeleteTags": { service, input in
-            guard let named = input.structures("Tags") else { return try await service.changeTags(input) { _ in [] } }
+            guard input.has("Tags") else { return try await service.changeTags(input) { _ in [] } }
+            let named = try input.structures("Tags", countMax: Quota.tagsPerResource).map {
+                (key: $0.string("Key"), value: $0.string("Value"))
+            }
             return try await service.changeTags(input) { tags in
                 tags.filter { tag in
                     // If no value is given, the tag is deleted regardless of its value.
-                    !named.contains { $0.string("Key") == tag.key && $0.string("Value") ?? tag.value == tag.value }
+                    !named.contains { $0.key == tag.key && $0.value ?? tag.value == tag.value }
                 }
             }
         },
@@ -43,7 +46,7 @@ extension EC2Service {
     private func changeTags(
         _ input: Input, _ change: @escaping @Sendable ([Tag]) -> [Tag]
     ) async throws -> AWSValue {
-        let ids = input.strings("Resources") ?? []
+        let ids = Set(try input.strings("Resources", countMax: 1000)).sorted()
         try await keeper.update { state in
             let old = state.ec2Tags
             for id in ids {

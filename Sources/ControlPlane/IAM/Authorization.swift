@@ -15,6 +15,8 @@ struct Authorization: Sendable {
 
     /// Matching takes time proportional to the product of two such lengths. No valid ARN or value is longer.
     private static let valueBytesMax = 8192
+    /// Enough for fifty tags of full length.
+    private static let contextBytesMax = 256 << 10
 
     let callers: Callers
     let account: Account
@@ -51,6 +53,9 @@ struct Authorization: Sendable {
         guard (context.values.joined() + resources.map(\.arn)).allSatisfy({ $0.utf8.count <= Self.valueBytesMax })
         else {
             throw AWSError.invalidValue("A name or value in the request is longer than \(Self.valueBytesMax) bytes.")
+        }
+        guard context.values.joined().reduce(0, { $0 + 1 + $1.utf8.count }) <= Self.contextBytesMax else {
+            throw AWSError.invalidValue("The request has too many tags or context values.")
         }
         for resource in resources {
             let action = resource.action ?? call

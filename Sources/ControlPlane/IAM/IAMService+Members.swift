@@ -129,7 +129,9 @@ extension IAMService {
             role.trust = document
         }
         if let text = input.string("Description") {
-            guard text.count <= 1000 else { throw Self.invalid("Description must be at most 1000 characters.") }
+            guard text.unicodeScalars.count <= 1000 else {
+                throw Self.invalid("Description must be at most 1000 characters.")
+            }
             role.description = text.isEmpty ? nil : text
         }
         if let seconds = input.integer("MaxSessionDuration") {

@@ -33,7 +33,7 @@ extension IAMService {
     /// The limit on the total size of an identity's inline policies, excluding whitespace.
     private static let sizes: [Kind: Int] = [.user: 2048, .group: 5120, .role: 10240]
 
-    static func size(_ document: String) -> Int { document.count { !$0.isWhitespace } }
+    static func size(_ document: String) -> Int { document.unicodeScalars.count { !$0.properties.isWhitespace } }
 
     private func putPolicy(_ kind: Kind, _ input: Input) async throws -> AWSValue {
         let name = try name(input, "PolicyName")

@@ -15,10 +15,12 @@ extension IAMService {
             throw missing("entity", arn)
         }
         var policies = state.policies(of: identity, account)
-        for text in input.strings("PolicyInputList") ?? [] { policies.append(try policy(text)) }
+        for text in try input.strings("PolicyInputList", countMax: 10) { policies.append(try policy(text)) }
         var context = Principal(identity, in: state, of: account).context(in: account)
         for entry in input.structures("ContextEntries") ?? [] {
-            context[try entry.required("ContextKeyName").lowercased()] = entry.strings("ContextKeyValues") ?? []
+            try entry.limit(["ContextKeyValues": 2048])
+            context[try entry.required("ContextKeyName").lowercased()] = try entry.strings(
+                "ContextKeyValues", countMax: 50)
         }
         let resources = input.strings("ResourceArns") ?? ["*"]
         let actions = input.strings("ActionNames") ?? []

@@ -22,7 +22,9 @@ extension KMSService {
         var tags: [String: String] = [:]
         for tag in input.structures("Tags") ?? [] {
             let (key, value) = (tag.string("TagKey") ?? "", tag.string("TagValue") ?? "")
-            let isValid = (1...128).contains(key.count) && !key.lowercased().hasPrefix("aws:") && value.count <= 256
+            let isValid =
+                (1...128).contains(key.unicodeScalars.count) && !key.lowercased().hasPrefix("aws:")
+                && value.unicodeScalars.count <= 256
             guard isValid, tags[key] == nil else {
                 throw fault(
                     "TagException",

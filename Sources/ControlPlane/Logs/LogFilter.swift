@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import AWSProtocol
+internal import CBorealis
 internal import Foundation
 
 /// A case-sensitive filter pattern: `ERROR "duplicate key" -orders`, or `?ERROR ?FATAL` to match any of the terms.
@@ -12,8 +13,10 @@ package struct LogFilter: Sendable {
     private var excluded: [String] = []
 
     package init(_ pattern: String) throws(AWSError) {
-        guard pattern.count <= 1024, pattern.count(where: { $0 == "\"" }) % 2 == 0 else {
-            throw .invalidValue("A filter pattern must be at most 1024 characters and have balanced quotes.")
+        guard pattern.unicodeScalars.count <= 1024, !pattern.utf8.contains(0),
+            pattern.count(where: { $0 == "\"" }) % 2 == 0
+        else {
+            throw .invalidValue("A filter pattern must be at most 1024 characters, with balanced quotes and no NUL.")
         }
         for match in pattern.matches(of: /([?-]?)(?:"([^"]*)"|([^\s"]+))/) {
             if let first = match.3?.first, "{[%".contains(first) {
@@ -30,8 +33,11 @@ package struct LogFilter: Sendable {
         }
     }
 
+    /// How many times `admits` may read a message.
+    var passes: Int { max(1, required.count + alternatives.count + excluded.count) }
+
     package func admits(_ message: String) -> Bool {
-        let has = { (term: String) in message.utf8.firstRange(of: term.utf8) != nil }
+        let has = { (term: String) in bx_contains(message, message.utf8.count, term) }
         // As on AWS, alternatives apply only if there are no required terms.
         let isWanted =
             required.isEmpty ? alternatives.isEmpty || alternatives.contains(where: has) : required.allSatisfy(has)

@@ -136,7 +136,7 @@ extension LogsService {
         var (searchedBytes, answerBytes) = (0, 0)
         for chunk in chunks {
             guard searchedBytes < Self.searchedBytesMax else { return search }
-            searchedBytes += chunk.bytes
+            searchedBytes += chunk.bytes * filter.passes
             let messages: [String] = try chunk.value()
             for index in isBackward ? Array(messages.indices.reversed()) : Array(messages.indices) {
                 let mark = Mark(chunk.position, index)

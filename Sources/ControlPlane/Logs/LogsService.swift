@@ -77,7 +77,8 @@ struct LogsService: HandlerService {
 
     private func describeGroups(_ input: Input) throws -> AWSValue {
         let (prefix, part) = (input.string("logGroupNamePrefix") ?? "", input.string("logGroupNamePattern") ?? "")
-        let names = input.strings("logGroupIdentifiers")?.map(name)
+        let names =
+            try input.has("logGroupIdentifiers") ? input.strings("logGroupIdentifiers", countMax: 50).map(name) : nil
         let found = keeper.state.logGroups.values.filter { group in
             group.id.hasPrefix(prefix) && (part.isEmpty || group.id.contains(part))
                 && names?.contains(group.id) != false

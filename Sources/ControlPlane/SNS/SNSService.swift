@@ -125,7 +125,7 @@ struct SNSService: HandlerService {
     private func set(_ name: String, to value: String, of topic: inout TopicRecord) throws(AWSError) {
         switch name {
         case "DisplayName":
-            guard value.count <= 100 else { throw invalid("DisplayName must be at most 100 characters") }
+            guard value.unicodeScalars.count <= 100 else { throw invalid("DisplayName must be at most 100 characters") }
             topic.displayName = value
         case "Policy":
             do throws(IAMPolicy.Invalid) { topic.policy = try IAMPolicy(value, kind: .resource).text } catch {

@@ -28,7 +28,7 @@ package struct Topics: Codable, Sendable, Equatable {
 
     /// `arn:aws:sns:REGION:ACCOUNT:NAME`
     package static func isTopic(_ text: String) -> Bool {
-        text.wholeMatch(of: /arn:aws:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]{1,256}(\.fifo)?/) != nil
+        text.wholeMatch(of: /arn:aws:sns:[a-z0-9-]{1,64}:[0-9]{12}:[A-Za-z0-9_-]{1,256}(\.fifo)?/) != nil
     }
 
     /// The URL with its password masked, for display.

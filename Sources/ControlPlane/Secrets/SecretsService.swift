@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import CBorealis
 internal import Foundation
 
 /// The subset of Secrets Manager that DB proxies, the Data API and their users need: values, their two newest versions,
@@ -215,6 +216,7 @@ struct SecretsService: HandlerService {
                 "RotationRules supports only an interval of 1 to 1000 days, as AutomaticallyAfterDays or rate(N days)."
             )
         }
+        try input.limit(["ClientRequestToken": 64])
         let token = input.string("ClientRequestToken")
         return try await keeper.update { state in
             var secret = try live(input, in: state)
@@ -331,13 +333,14 @@ struct SecretsService: HandlerService {
     private func list(_ input: Input) throws -> AWSValue {
         let now = Timestamp.now
         var filters: [(key: String, values: [String])] = []
-        for filter in input.structures("Filters") ?? [] {
+        for filter in try input.structures("Filters", countMax: 10) {
             guard let key = filter.string("Key"), Self.filterKeys.contains(key) else {
                 throw fault(
                     "InvalidParameterException",
                     "A filter key must be one of \(Self.filterKeys.joined(separator: ", ")).")
             }
-            filters.append((key, filter.strings("Values") ?? []))
+            try filter.limit(["Values": 512])
+            filters.append((key, try filter.strings("Values", countMax: 10)))
         }
         let found = keeper.state.secrets.values.filter { secret in
             if let deletion = secret.deletion {
@@ -353,7 +356,10 @@ struct SecretsService: HandlerService {
     /// Names and tags match by prefix, descriptions by substring.
     private static func matches(_ secret: SecretRecord, _ key: String, _ value: String) -> Bool {
         let name = secret.id.hasPrefix(value)
-        let description = secret.description?.localizedCaseInsensitiveContains(value) ?? false
+        var description: Bool {
+            secret.description.map { $0.lowercased() }.map { bx_contains($0, $0.utf8.count, value.lowercased()) }
+                ?? false
+        }
         let tag = secret.tags.contains { $0.key.hasPrefix(value) }
         return switch key {
         case "name": name
