@@ -152,7 +152,7 @@ extension EndpointTopology {
     }
 
     /// The endpoints on which the endpoint process listens.
-    var openEndpoints: [Endpoint] { clusters.flatMap(\.endpoints).filter { $0.isShut != true } }
+    package var openEndpoints: [Endpoint] { clusters.flatMap(\.endpoints).filter { $0.isShut != true } }
 
     func endpoint(_ id: String) -> (endpoint: Endpoint, cluster: Cluster)? {
         for cluster in clusters {

@@ -9,10 +9,18 @@ extension Supervisor {
     /// How long after a resume the reader endpoint waits for a reader. The writer is always back first.
     private static let readerPatience: Duration = .seconds(10)
 
-    /// The topology for this machine's endpoint process.
-    func ownTopology() throws -> EndpointTopology {
+    /// The topology for this machine's endpoint process. The endpoints that it omits stop counting as listening at once:
+    /// the next report comes a poll later, and a stopped cluster can be running again by then.
+    func handOutTopology() throws -> EndpointTopology {
         let others = Set(setup.hosts.compactMap(\.address?.host))
-        return try topology().limited { !others.contains($0.host) }
+        let own = try topology().limited { !others.contains($0.host) }
+        let open = Set(own.openEndpoints.map(\.id))
+        endpointReport.withLock { report in
+            for index in report.endpoints.indices where !open.contains(report.endpoints[index].id) {
+                report.endpoints[index].isListening = false
+            }
+        }
+        return own
     }
 
     /// The topology for all machines' endpoint processes. Omits clusters that have no instance to connect to.

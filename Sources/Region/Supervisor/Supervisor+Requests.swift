@@ -57,7 +57,7 @@ extension Supervisor {
             reply.facts = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 5).facts
         case .endpoints:
             if let report = request.endpoints { take(report) }
-            reply.topology = try ownTopology()
+            reply.topology = try handOutTopology()
         case .mount:
             guard var command = request.volume else { throw Self.unclear }
             command.cluster = try clusterID(typed: command.cluster)
