@@ -357,8 +357,8 @@ struct SecretsService: HandlerService {
     private static func matches(_ secret: SecretRecord, _ key: String, _ value: String) -> Bool {
         let name = secret.id.hasPrefix(value)
         var description: Bool {
-            secret.description.map { $0.lowercased() }.map { bx_contains($0, $0.utf8.count, value.lowercased()) }
-                ?? false
+            let text = secret.description?.lowercased() ?? ""
+            return bx_contains(text, text.utf8.count, value.lowercased())
         }
         let tag = secret.tags.contains { $0.key.hasPrefix(value) }
         return switch key {

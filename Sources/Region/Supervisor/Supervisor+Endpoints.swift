@@ -9,8 +9,8 @@ extension Supervisor {
     /// How long after a resume the reader endpoint waits for a reader. The writer is always back first.
     private static let readerPatience: Duration = .seconds(10)
 
-    /// The topology for this machine's endpoint process. The endpoints that it omits stop counting as listening at once:
-    /// the next report comes a poll later, and a stopped cluster can be running again by then.
+    /// The topology for this machine's endpoint process. The endpoints that it omits stop counting as listening at
+    /// once: the next report comes a poll later, and a stopped cluster can be running again by then.
     func handOutTopology() throws -> EndpointTopology {
         let others = Set(setup.hosts.compactMap(\.address?.host))
         let own = try topology().limited { !others.contains($0.host) }
