@@ -52,6 +52,12 @@ def test_an_oversized_value_is_refused_before_policies_are_evaluated(api, iam):
     name = "arn:aws:rds:us-east-1:123456789012:cluster:none"
     denied(tag, ResourceName=name, Tags=[{"Key": "a", "Value": "x" * 8192}])
     refused(tag, "InvalidParameterValue", ResourceName=name, Tags=[{"Key": "a", "Value": "x" * 8193}])
+    many = [{"Key": f"a{number}", "Value": "x" * 8192} for number in range(32)]
+    refused(tag, "InvalidParameterValue", ResourceName=name, Tags=many)
+    simulate = {"PolicySourceArn": f"{ACCOUNT}:user/{user['UserName']}", "ActionNames": ["rds:AddTagsToResource"]}
+    for values in ["x" * 2049], ["x"] * 51:
+        entry = {"ContextKeyName": "aws:TagKeys", "ContextKeyType": "stringList", "ContextKeyValues": values}
+        refused(iam.simulate_principal_policy, "InvalidParameterValue", **simulate, ContextEntries=[entry])
     iam.delete_access_key(**user, AccessKeyId=key["AccessKeyId"])
     iam.delete_user(**user)
 

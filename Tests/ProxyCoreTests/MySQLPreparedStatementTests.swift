@@ -56,6 +56,22 @@ import Testing
         #expect(try execute(type) == (isPreparedAgain ? MySQLCommand.closeStatement : .execute).rawValue)
     }
 
+    @Test func `the settings of statements count toward the pool's limit`() throws {
+        let registry = MySQLStatementRegistry()
+        let settings = MySQLSettings.none.changed {
+            $0.variables["lc_messages"] = String(repeating: "x", count: 4 << 20)
+        }
+        for number in 0..<20 {
+            let relay = MySQLRelay(settings: settings, registry: registry)
+            try relay.say(.prepare, "SELECT \(number)")
+            // For the proxy's own SET.
+            try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+            try relay.answer(MySQLReply.packets([MySQLReply.prepared(1)]))
+        }
+        // Sixteen fill the table, which is then cleared.
+        #expect(registry.count == 4)
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = MySQLRelay(registry: registry)
