@@ -52,8 +52,19 @@ package struct BackupCatalog: Sendable {
 
     private func forged(_ name: String) -> ObjectStoreError { damaged(name, "it was changed in the store") }
 
+    /// Nil if the store neither returns nor lists the document. A cleanup removes whatever no document needs, so one
+    /// wrong answer must not hide any.
+    private func fetch(_ name: String) throws -> Data? {
+        if let data = try store.get(name) { return data }
+        guard try store.list(name).contains(name) else { return nil }
+        // It may have been written just now.
+        if let data = try store.get(name) { return data }
+        throw ObjectStoreError(
+            "\(store.location(of: name)) is listed, but cannot be read", remedy: "check the store, and try again")
+    }
+
     private func read<Value: Decodable>(_ name: String, signedBy key: BackupKey? = nil) throws -> Value? {
-        guard let data = try store.get(name) else { return nil }
+        guard let data = try fetch(name) else { return nil }
         var members = data.dropFirst()
         if data.starts(with: Self.checksumKey) {
             members = data.drop { $0 != UInt8(ascii: ",") }.dropFirst()
@@ -74,13 +85,21 @@ package struct BackupCatalog: Sendable {
 
     package static func name(snapshot: String) -> String { "snapshots/\(snapshot).json" }
 
-    /// - Parameter onDamage: gets the name of each snapshot whose document is damaged
-    package func snapshots(
-        onDamage: (String, ObjectStoreError) throws -> Void = { throw $1 }
-    ) throws -> [Snapshot] {
+    package func snapshotNames() throws -> [String] {
         // Some S3 clients leave an empty object to mark a folder.
-        try store.list("snapshots/").filter { $0.hasSuffix(".json") }.compactMap { object -> Snapshot? in
-            let name = String(object.dropFirst("snapshots/".count).dropLast(".json".count))
+        try store.list("snapshots/").filter { $0.hasSuffix(".json") }
+            .map { String($0.dropFirst("snapshots/".count).dropLast(".json".count)) }
+    }
+
+    /// Ascending by name.
+    ///
+    /// - Parameters:
+    ///   - expected: the names of snapshots to look for even if the store does not list them
+    ///   - onDamage: gets the name of each snapshot whose document is damaged
+    package func snapshots(
+        expecting expected: [String] = [], onDamage: (String, ObjectStoreError) throws -> Void = { throw $1 }
+    ) throws -> [Snapshot] {
+        try Set(snapshotNames() + expected).sorted().compactMap { name -> Snapshot? in
             do { return try snapshot(name) } catch let error as ObjectStoreError where error.isDamage {
                 try onDamage(name, error)
                 return nil
@@ -138,15 +157,23 @@ package struct BackupCatalog: Sendable {
     /// The LSNs of the volume's restore points, ascending.
     func lsns(of volume: VolumeID) throws -> [UInt64] {
         try store.list("\(volume)/points/").compactMap { name in
-            name.split(separator: "/").last.flatMap { UInt64($0.prefix(16), radix: 16) }
+            let lsn = name.split(separator: "/").last.flatMap { UInt64($0.prefix(16), radix: 16) }
+            return lsn.flatMap { Self.name(volume, point: $0) == name ? $0 : nil }
         }
     }
 
     /// Ascending.
-    /// - Parameter known: an earlier result. Only the last of these is read again, since no other is ever rewritten
-    package func points(of volume: VolumeID, known: [RestorePoint] = []) throws -> [RestorePoint] {
+    ///
+    /// - Parameters:
+    ///   - known: an earlier result. Only the last of these is read again, since no other is ever rewritten
+    ///   - expected: restore points to look for even if the store does not list them
+    package func points(
+        of volume: VolumeID, known: [RestorePoint] = [], expecting expected: [RestorePoint] = []
+    ) throws -> [RestorePoint] {
         let known = Dictionary(known.dropLast().map { ($0.lsn, $0) }) { $1 }
-        return try lsns(of: volume).compactMap { try known[$0] ?? point($0, of: volume) }
+        return try Set(lsns(of: volume) + expected.map(\.lsn)).sorted().compactMap {
+            try known[$0] ?? point($0, of: volume)
+        }
     }
 
     package func point(_ lsn: UInt64, of volume: VolumeID) throws -> RestorePoint? {
@@ -199,30 +226,30 @@ package struct BackupCatalog: Sendable {
 
     // MARK: - Removal
 
-    /// Removes all restore points except `points`, and every object that these do not need. No backup of the volume may
-    /// run concurrently.
+    /// Like ``VolumeBackup/expire(keeping:)``, for a volume that is no longer backed up. If no restore point is kept,
+    /// nothing is left of the volume.
     ///
-    /// - Parameters:
-    ///   - points: if empty, nothing is left of the volume
-    ///   - wanted: the LSNs of the restore points to keep, if some may be missing from `points`
-    /// - Returns: the names of needed objects that are missing and of damaged manifests, ascending
+    /// - Parameter expected: restore points to look for even if the store does not list them
     @discardableResult
-    package func removeAll(
-        but points: [RestorePoint], wanted: Set<UInt64> = [], of volume: VolumeID
-    ) throws -> [String] {
-        try removePoints(but: points, of: volume)
+    package func expire(
+        _ volume: VolumeID, expecting expected: [RestorePoint] = [],
+        keeping choose: ([RestorePoint]) throws -> Set<UInt64>
+    ) throws -> (points: [RestorePoint], lost: [String]) {
+        let all = try points(of: volume, expecting: expected)
+        let chosen = try choose(all)
+        try remove(all, but: chosen, of: volume)
+        let kept = all.filter { chosen.contains($0.lsn) }
+        // Any that the first list has left out stays too.
+        let left = try points(of: volume, known: kept, expecting: kept)
         var needed = NeededObjects(of: volume, in: self)
-        try needed.add(points, of: wanted)
+        try needed.add(left, of: chosen)
         let present = try objects(of: volume)
         try remove(present.filter { !needed.names.contains($0) }, isLast: needed.names.isEmpty, of: volume)
-        return needed.lost(among: present)
+        return (left, needed.lost(among: present))
     }
 
-    func removePoints(but points: [RestorePoint], of volume: VolumeID) throws {
-        let kept = Set(points.map(\.lsn))
-        for lsn in try lsns(of: volume) where !kept.contains(lsn) {
-            try store.remove(Self.name(volume, point: lsn))
-        }
+    func remove(_ points: [RestorePoint], but kept: Set<UInt64>, of volume: VolumeID) throws {
+        for point in points where !kept.contains(point.lsn) { try store.remove(Self.name(volume, point: point.lsn)) }
     }
 
     /// The names of the volume's manifests and layers, ascending.

@@ -68,6 +68,13 @@ extension RestorePoint {
         return needed
     }
 
+    /// Like ``needed(_:since:)``, if only the restore point at `lsn` is known to have all its objects. Later ones make
+    /// none redundant.
+    package static func needed(_ points: [RestorePoint], since moment: UInt64, wholeAt lsn: UInt64) -> Set<UInt64> {
+        needed(points, since: moment).union(needed(points.filter { $0.lsn <= lsn }, since: moment))
+            .union(points.filter { $0.lsn > lsn && $0.time >= moment }.map(\.lsn))
+    }
+
     /// The start of the gapless restore window, in microseconds since 1970.
     ///
     /// - Parameter points: ascending

@@ -17,6 +17,9 @@ private struct UnfinishedBackup: Sendable {
     var segments: [GroupID: ArchivedSegment] = [:]
     /// Groups that have lost objects since the last restore point. They are archived again even if they are idle.
     var broken: Set<GroupID> = []
+    /// The groups that have skipped the layer numbers under which an earlier process's uploads may still arrive. Nil
+    /// if there was no such process. Outlasts a successful backup.
+    var skipped: Set<GroupID>?
 
     /// The newest archived state of each group.
     func newestGroups(after last: RestorePoint?) -> [GroupID: RestorePoint.Group] {
@@ -80,7 +83,7 @@ package final class VolumeBackup: Sendable {
     ///   - lsn: an LSN known to be durable, which the restore point must include
     ///   - checkingIdleGroups: whether to replace lost objects of unchanged groups too, at two requests a group
     ///   - claim: called before anything is written; throws if another region backs the volume up
-    ///   - progress: called with the number of bytes uploaded so far
+    ///   - progress: called after each layer and group, with the number of bytes uploaded so far
     /// - Returns: all restore points, ascending
     /// - Throws: on failure; a retry skips what was already uploaded
     package func take(
@@ -95,6 +98,7 @@ package final class VolumeBackup: Sendable {
             var points = try points(&state)
             if checkingIdleGroups {
                 for (group, entry) in state.unfinished.newestGroups(after: points.last) {
+                    progress(0)
                     guard try !catalog.salvage(group, of: volume, from: entry).isWhole else { continue }
                     state.unfinished.broken.insert(group)
                 }
@@ -102,7 +106,7 @@ package final class VolumeBackup: Sendable {
             let point = try take(reader, atLeast: lsn, after: points.last, claim, &state, progress)
             points.removeAll { $0.lsn == point.lsn }
             points.append(point)
-            (state.points, state.unfinished) = (points, UnfinishedBackup())
+            (state.points, state.unfinished) = (points, UnfinishedBackup(skipped: state.unfinished.skipped))
             return points
         }
     }
@@ -122,7 +126,7 @@ package final class VolumeBackup: Sendable {
             // Even on failure: if the cache differs from the store, `points` reloads it and forgets the unfinished
             // backup.
             state.points = kept
-            try catalog.removePoints(but: kept, of: volume)
+            try catalog.remove(all, but: chosen, of: volume)
             return (chosen, kept, (owner: state.owner, loads: state.loads))
         }
         // With weeks of history, reading, listing and removing take minutes to hours, and backups must go on. They
@@ -160,8 +164,10 @@ package final class VolumeBackup: Sendable {
             return known
         }
         // The store may have been emptied or replaced (an unmounted disk, for example), losing earlier uploads.
-        let found = try catalog.points(of: volume)
+        let found = try catalog.points(of: volume, expecting: state.points ?? [])
         state = State(owner: owner, points: found, loads: state.loads + 1)
+        // An owner claims a volume before it uploads.
+        if owner != nil { state.unfinished.skipped = [] }
         return found
     }
 
@@ -237,6 +243,7 @@ package final class VolumeBackup: Sendable {
             var segment =
                 try unfinished.segments.removeValue(forKey: group)
                 ?? catalog.salvage(group, of: volume, from: before).segment
+            if unfinished.skipped?.insert(group).inserted == true { segment.skipNumbers() }
             do {
                 try copy(group, upTo: end, in: upload, &segment) {
                     sent += $0
@@ -252,6 +259,7 @@ package final class VolumeBackup: Sendable {
                 group: group.value, end: end.value, manifest: tail.lsn.value,
                 from: min(segment.readableFrom, tail.lsn).value, bytes: segment.bytes)
             unfinished.groups[group] = archived
+            progress(sent)
             groups.append(archived)
         }
         return groups

@@ -13,7 +13,7 @@ struct S3Refusal: Error, CustomStringConvertible {
     var region: String?
 
     /// Whether the error is transient, so that a retry may succeed.
-    var isPassing: Bool { status >= 500 || status == 429 || status == 408 || code == "RequestTimeout" }
+    var isPassing: Bool { status < 300 || status >= 500 || status == 429 || status == 408 || code == "RequestTimeout" }
     /// Whether there is no such object. A bare 404 may come from a gateway that has lost its route to the store.
     var isAbsence: Bool { status == 404 && code == "NoSuchKey" }
 
@@ -26,6 +26,7 @@ struct S3Refusal: Error, CustomStringConvertible {
         case _ where code == "RequestTimeTooSkewed": "correct this machine's clock"
         case _ where ["InvalidRequest", "InvalidArgument"].contains(code) && message != nil:
             String(String.UnicodeScalarView((message ?? "").unicodeScalars.prefix(200).filter { $0 >= " " }))
+        case ..<300: "the answer is a web page: check the address, and any gateway in front of the store"
         case 400..<404: "check the credentials, which have to allow listing, reading, writing and deleting"
         default: "check the server, and try again"
         }

@@ -99,6 +99,8 @@ struct S3Store: ObjectStore {
                     "\(bucket.server) sent an incomplete list of objects", remedy: "check the address, and try again")
             }
             let (keys, sizes) = (Self.values(of: "Key", in: page), Self.values(of: "Size", in: page))
+            // Names outside the prefix would be taken for unneeded objects, and removed.
+            guard keys.allSatisfy({ $0.hasPrefix(bucket.prefix + prefix) }) else { throw strangeList }
             for (index, key) in keys.enumerated() {
                 let bytes = sizes.count == keys.count ? UInt64(sizes[index]) : nil
                 found.append(ListedObject(name: String(key.dropFirst(bucket.prefix.count)), bytes: bytes))
@@ -108,13 +110,15 @@ struct S3Store: ObjectStore {
             // A server that ignores the token repeats it forever.
             next = tokens.first { [next] in $0 != next }
             // Mistaking a partial listing for a complete one would lead to overwriting the unlisted objects.
-            guard isTruncated == "false" || next != nil else {
-                throw ObjectStoreError(
-                    "\(bucket.server) does not list its objects as S3 does (ListObjectsV2)",
-                    remedy: "check the address, or use another server")
-            }
+            guard isTruncated == "false" || next != nil else { throw strangeList }
         } while next != nil
         return found.filter { $0.name > start }
+    }
+
+    private var strangeList: ObjectStoreError {
+        ObjectStoreError(
+            "\(bucket.server) does not list its objects as S3 does (ListObjectsV2)",
+            remedy: "check the address, or use another server")
     }
 
     func remove(_ name: String) throws {
@@ -218,7 +222,8 @@ struct S3Store: ObjectStore {
             headers: HTTPHeaders(message.headers.map { ($0.name, $0.value) } + headers), body: body?.body)
         let answer = try Transfer.run(request, on: Self.client)
         let content = answer.body ?? ByteBuffer()
-        guard (200..<300).contains(answer.status.code) else {
+        let isPage = name != nil && Self.isWebPage(content, answer.headers, answering: method)
+        guard (200..<300).contains(answer.status.code), !isPage else {
             let text = String(buffer: content)
             let region =
                 answer.headers.first(name: "x-amz-bucket-region") ?? Self.values(of: "Region", in: text).first
@@ -229,6 +234,15 @@ struct S3Store: ObjectStore {
                 request: "\(method.rawValue) \(name ?? "the list")", region: region == bucket.region ? nil : region)
         }
         return Answer(headers: answer.headers, body: content)
+    }
+
+    /// A gateway may send its maintenance page with status 200. An upload would then seem to be stored.
+    private static func isWebPage(_ body: ByteBuffer, _ headers: HTTPHeaders, answering method: HTTPMethod) -> Bool {
+        let start = String(decoding: body.readableBytesView.prefix(256), as: UTF8.self).drop(while: \.isWhitespace)
+        guard start.hasPrefix("<") else { return false }
+        // An object may have any content. A static page has an ETag too.
+        let isObject = headers.contains(name: "etag") || headers.contains(name: "content-range")
+        return !isObject || method != .GET && start.lowercased().contains("html")
     }
 }
 

@@ -37,6 +37,13 @@ import VolumeModel
         #expect(RestorePoint.earliest([]) == nil)
     }
 
+    @Test func `a restore point that may lack objects replaces no other within the retention period`() throws {
+        let points = [try Self.point(0, 10), try Self.point(0, 20), try Self.point(0, 30), try Self.point(0, 40)]
+        #expect(RestorePoint.needed(points, since: 15, wholeAt: 40) == [40])
+        #expect(RestorePoint.needed(points, since: 15, wholeAt: 30) == [30, 40])
+        #expect(RestorePoint.needed(points, since: 15, wholeAt: 0) == [20, 30, 40])
+    }
+
     @Test func `the restore point that reaches back furthest replaces those it covers`() throws {
         let points = [try Self.point(0, 10), try Self.point(0, 20), try Self.point(0, 30)]
         #expect(RestorePoint.needed(points, since: 0) == [30])

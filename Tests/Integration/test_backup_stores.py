@@ -7,6 +7,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import select
 import shutil
 import socket
@@ -144,7 +145,7 @@ def backed_up_through(make_region, monkeypatch):
     monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
     monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
     with contextlib.ExitStack() as stack:
-        def start(bucket, s3, front, socket_options=()):
+        def start(bucket, s3, front, socket_options=(), arguments=()):
             assert werkzeug.Client(s3).put(f"/{bucket}").status_code == 200
             server = werkzeug.serving.make_server("127.0.0.1", free_port(), front, threaded=True)
             for option in socket_options:
@@ -152,9 +153,13 @@ def backed_up_through(make_region, monkeypatch):
             threading.Thread(target=server.serve_forever, daemon=True).start()
             stack.callback(server.shutdown)
             region = make_region(arguments=["--no-api", "--backups", f"s3://{bucket}?endpoint=http://127.0.0.1:{server.port}"])
-            region.up()
+            region.up(*arguments)
             return region
         yield start
+
+
+def refusal(status, code):
+    return werkzeug.Response(f"<Error><Code>{code}</Code></Error>", status)
 
 
 @pytest.mark.long
@@ -164,8 +169,6 @@ def test_a_strict_bucket(backed_up_through):
 
     @werkzeug.Request.application
     def strict(request):
-        def refusal(status, code):
-            return werkzeug.Response(f"<Error><Code>{code}</Code></Error>", status)
         content = request.get_data()
         if request.method == "PUT" and request.content_md5 != base64.b64encode(hashlib.md5(content).digest()).decode():
             return refusal(400, "InvalidRequest")
@@ -423,3 +426,101 @@ def test_a_store_that_vanishes_during_a_cleanup_is_not_taken_for_empty(backed_up
     is_gone.clear()
     region.command("backup", "delete", "last")
     until("the backups are gone", lambda: f"<Key>{volume}/" not in werkzeug.Client(s3).get("/vanishing").text)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["empty list", "missing object", "whole bucket"])
+def test_a_wrong_answer_hides_no_snapshot(backed_up_through, fault):
+    """A cleanup would remove the snapshot's data. So would one that took other objects for unneeded ones."""
+    s3, is_armed, bucket = create_backend_app("s3"), threading.Event(), fault.replace(" ", "-")
+
+    def gateway(environ, start_response):
+        is_list, answer = "prefix=snapshots%2F&" in environ["QUERY_STRING"] + "&", s3
+        if is_armed.is_set() and fault == "empty list" and is_list:
+            answer = werkzeug.Response("<List><IsTruncated>false</IsTruncated></List>")
+        if is_armed.is_set() and fault == "missing object" and environ["PATH_INFO"].endswith("/kept.json"):
+            answer = refusal(404, "NoSuchKey")
+        if is_armed.is_set() and fault == "whole bucket" and is_list:
+            answer = werkzeug.Response(werkzeug.Client(s3).get(f"/{bucket}?list-type=2").data)
+        return answer(environ, start_response)
+
+    region = backed_up_through(bucket, s3, gateway)
+    region.command("backup", "create", "kept")
+    is_armed.set()
+    result = region.command("backup", "list", "--json", check=False)
+    if fault == "empty list":
+        assert [snapshot["name"] for snapshot in json.loads(result.stdout)["snapshots"]] == ["kept"]
+    else:
+        assert ("is listed, but cannot be read" if fault == "missing object" else "as S3 does") in result.stderr
+    region.down()
+
+
+@pytest.mark.long
+def test_a_maintenance_page_is_not_taken_for_a_stored_object(backed_up_through):
+    s3, pages = create_backend_app("s3"), []
+
+    def gateway(environ, start_response):
+        if environ["REQUEST_METHOD"] != "PUT" or "/layer-" not in environ["PATH_INFO"] or len(pages) == 2:
+            return s3(environ, start_response)
+        pages.append(werkzeug.Request(environ).get_data())
+        return werkzeug.Response("\n<html>Back soon</html>", headers=[("ETag", '"0"')][:len(pages) - 1])(environ, start_response)
+
+    region = backed_up_through("maintenance", s3, gateway)
+    region.command("backup", "create", "kept")
+    assert len(pages) == 2
+    assert [volume["problems"] for volume in verify(region)] == [{}]
+    region.down()
+
+
+@pytest.mark.long
+def test_a_snapshot_that_cannot_be_read_now_is_not_deleted(backed_up_through):
+    """It may be another region's."""
+    s3, is_busy = create_backend_app("s3"), threading.Event()
+
+    def gateway(environ, start_response):
+        is_refused = is_busy.is_set() and environ["REQUEST_METHOD"] == "GET" and "/kept" in environ["PATH_INFO"]
+        return (refusal(503, "SlowDown") if is_refused else s3)(environ, start_response)
+
+    region = backed_up_through("busy", s3, gateway)
+    region.command("backup", "create", "kept")
+    is_busy.set()
+    assert not region.perform("removeSnapshot", snapshot="kept")
+    assert "snapshots/kept.json" in werkzeug.Client(s3).get("/busy").text
+    region.down()
+
+
+@pytest.mark.long
+def test_a_cleanup_keeps_older_restore_points_while_the_newest_lacks_a_layer(backed_up_through):
+    s3, is_losing = create_backend_app("s3"), threading.Event()
+
+    def gateway(environ, start_response):
+        if is_losing.is_set() and environ["REQUEST_METHOD"] == "PUT" and "/layer-" in environ["PATH_INFO"]:
+            werkzeug.Request(environ).get_data()
+            return werkzeug.Response(headers={"ETag": '"0"'})(environ, start_response)
+        return s3(environ, start_response)
+
+    def points():
+        return re.findall(r"<Key>([^<]*/points/[^<]*)", werkzeug.Client(s3).get("/losing").text)
+
+    region = backed_up_through("losing", s3, gateway, arguments=["--backup-days", 1])
+    region.command("backup", "create", "whole")
+    [whole] = points()
+    is_losing.set()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE later AS SELECT 1")
+    region.command("backup", "create", "broken")
+    # A restart ends the pins.
+    region.down()
+    region.up()
+    region.command("backup", "delete", "whole")
+    region.wait_logged("region", "backups have lost objects")
+    assert whole in points()
+    region.down()
+
+
+@pytest.mark.long
+def test_an_unrelated_object_is_not_adopted_as_the_id_of_a_store(make_region, tmp_path):
+    (tmp_path / "store").write_text("<html>Welcome</html>")
+    region = make_region(arguments=["--no-api", "--no-demo"])
+    region.up("--backups", tmp_path)
+    assert "is not the ID of a backup store" in region.command("backup", "list", check=False).stderr

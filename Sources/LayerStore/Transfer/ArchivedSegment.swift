@@ -81,6 +81,10 @@ package struct ArchivedSegment: Sendable {
         manifest.numbersBelow = max(manifest.numbersBelow, last + 1)
     }
 
+    /// Leaves numbers unused that a late upload of another process may overwrite. The count is random, because that
+    /// process may have begun from the same manifest, and skipped some too.
+    package mutating func skipNumbers() { reserve([manifest.numbersBelow &+ .random(in: 64..<4096)]) }
+
     /// Advances the archive to a later state of the segment. After a failure, finished layers need not be copied again.
     ///
     /// - Parameters:

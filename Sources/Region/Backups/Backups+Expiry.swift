@@ -132,11 +132,12 @@ extension Backups {
         _ volume: VolumeID, _ backup: VolumeBackup?, days: Int?, onlyNewest: Bool, confirm: () throws -> Void = {}
     ) throws -> [RestorePoint] {
         let moment = days.map { onlyNewest ? .max : Self.moment(daysAgo: $0) }
+        let whole = try moment == nil || onlyNewest ? .max : newestIfWhole(of: volume)
         func choose(_ points: [RestorePoint]) throws -> Set<UInt64> {
             // A disk that was unmounted since the cleanup began lists as empty.
             if points.isEmpty { try recogniseStore() }
             try confirm()
-            let needed = moment.map { Array(RestorePoint.needed(points, since: $0)) } ?? []
+            let needed = moment.map { Array(RestorePoint.needed(points, since: $0, wholeAt: whole)) } ?? []
             // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
             let origins = try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin)
                 .filter { $0.volume == "\(volume)" }
@@ -160,21 +161,22 @@ extension Backups {
             }
         }
         defer { state.withLock { $0.volumes[volume]?.doomed = [] } }
-        var points: [RestorePoint]
-        let lost: [String]
-        if let backup {
-            (points, lost) = try backup.expire(keeping: choose)
-        } else {
-            points = try catalog.points(of: volume)
-            let kept = try choose(points)
-            points.removeAll { !kept.contains($0.lsn) }
-            lost = try catalog.removeAll(but: points, wanted: kept, of: volume)
-        }
+        let cached = state.withLock { $0.volumes[volume]?.points ?? [] }
+        let (points, lost) =
+            try backup?.expire(keeping: choose) ?? catalog.expire(volume, expecting: cached, keeping: choose)
         let known = state.withLock { exchange(&$0.volumes[volume, default: Volume()].lost, with: lost) }
         if known != lost, let damage = damage(of: volume) {
             logger.error("backups have lost objects", metadata: ["error": "\(damage)"])
         }
         return points
+    }
+
+    /// The LSN of the volume's newest restore point, or 0 if that lacks objects. The next backup then replaces them.
+    private func newestIfWhole(of volume: VolumeID) throws -> UInt64 {
+        guard let newest = try points(of: volume).last else { return 0 }
+        let isWhole = try catalog.isWhole(newest, of: volume)
+        state.withLock { $0.volumes[volume, default: Volume()].isNewestBroken = !isWhole }
+        return isWhole ? newest.lsn : 0
     }
 
     /// The data keys of everything that exists or can be restored.
@@ -183,9 +185,10 @@ extension Backups {
         var found = try setup.metadata.volumes().map(\.dataKey)
         found += try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey)
         found += try readSnapshots().values.map(\.cluster.dataKey)
+        let formers = try setup.metadata.formerVolumes()
         // Only snapshots remain of these volumes.
-        let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= ExpiryClock.now }.map(\.id)
-        for volume in try catalog.volumes() where !over.contains(volume) {
+        let over = formers.filter { $0.keptUntil <= ExpiryClock.now }.map(\.id)
+        for volume in try Set(catalog.volumes() + formers.map(\.id)).subtracting(over) {
             if let note = try catalog.note(of: volume) { found.append(note.dataKey) }
         }
         return found

@@ -3,6 +3,7 @@
 internal import Backup
 internal import Foundation
 internal import Keyring
+internal import Logging
 internal import ObjectStore
 internal import Synchronization
 internal import Threads
@@ -36,8 +37,14 @@ extension Backups {
     @discardableResult
     func listSnapshots() throws -> [String: Snapshot] {
         var damaged: [String: ObjectStoreError] = [:]
-        let intact = try catalog.snapshots { damaged[$0] = $1 }
+        let cached = state.withLock { state in state.snapshots.map { Array($0.keys) + state.damagedSnapshots.keys } }
+        // No snapshot is given up because one list leaves it out.
+        let known = try cached ?? catalog.snapshotNames()
+        let intact = try catalog.snapshots(expecting: known) { damaged[$0] = $1 }
         let found = Dictionary(intact.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
+        for name in known where found[name] == nil && damaged[name] == nil {
+            logger.notice("a snapshot was deleted outside this region", metadata: ["snapshot": "\(name)"])
+        }
         state.withLock { ($0.snapshots, $0.damagedSnapshots) = (found, damaged) }
         return found
     }
@@ -163,7 +170,7 @@ extension Backups {
         try listing.withLock { _ in
             // A request fails if another region has taken its name. That region's snapshot is not meant.
             let own = state.withLock { $0.requests[name] }.map { "\($0.cluster.volume)" }
-            if own == nil, let snapshot = try? catalog.snapshot(name), try !foreign(among: [snapshot]).isEmpty {
+            if own == nil, let snapshot = try intactSnapshot(name), try !foreign(among: [snapshot]).isEmpty {
                 throw RegionError(
                     "this region's key ring cannot open \(name), so another region may have created it",
                     remedy: "delete it there; only if no region needs it, remove snapshots/\(name).json from "
@@ -176,6 +183,10 @@ extension Backups {
                 state.requests[name] = nil
             }
         }
+    }
+
+    private func intactSnapshot(_ name: String) throws -> Snapshot? {
+        do { return try catalog.snapshot(name) } catch let error as ObjectStoreError where error.isDamage { return nil }
     }
 
     /// The names of the snapshots that are of unknown volumes, and that this region's key ring cannot open.

@@ -27,6 +27,8 @@ final class Backups: Sendable {
     /// Delays the first backup, so that it does not compete with cluster creation or region startup.
     private static let firstAfter: Duration = .seconds(60)
     private static let pauseAfterFailure: Duration = .seconds(20)
+    /// When a backup that stores nothing is reported. A hanging store takes half an hour to fail it.
+    private static let stallTime: Duration = .seconds(300)
     /// How long a pin lasts. By then the restore point is either referenced or abandoned.
     private static let pinTime: Duration = .seconds(3600)
 
@@ -42,10 +44,14 @@ final class Backups: Sendable {
         /// How many of them will pin their restore point.
         var pinning = 0
         var sentBytes: UInt64 = 0
+        /// When the running backup began or last finished a layer or group.
+        var progressed: ContinuousClock.Instant?
         /// Why the latest backup failed.
         var trouble: String?
         /// The objects that restore points need and the store has lost, as of the last `tidy`.
         var lost: [String] = []
+        /// Whether that `tidy` found objects of the newest restore point missing, or of the wrong size.
+        var isNewestBroken = false
         var next = ContinuousClock.now + Backups.firstAfter
         /// When the latest successful backup began.
         var began: ContinuousClock.Instant?
@@ -62,6 +68,11 @@ final class Backups: Sendable {
 
         /// Pins a restore point until the caller has saved a reference to it.
         mutating func pin(_ lsn: UInt64) { pins.append((lsn, .now + Backups.pinTime)) }
+
+        fileprivate mutating func endBackup() {
+            running -= 1
+            progressed = running > 0 ? .now : nil
+        }
 
         /// Records a successful backup.
         /// - Returns: whether much of what the object store has may be superfluous by now
@@ -133,8 +144,14 @@ final class Backups: Sendable {
 
     static var now: UInt64 { Date().microseconds }
 
-    /// Why a volume's latest backup failed; nil if it did not.
-    func trouble(of volume: VolumeID) -> String? { state.withLock { $0.volumes[volume]?.trouble } }
+    /// Why a volume's latest backup failed or is stuck; nil if neither.
+    func trouble(of volume: VolumeID) -> String? {
+        guard let known = state.withLock({ $0.volumes[volume] }) else { return nil }
+        guard known.trouble == nil, let since = known.progressed, since + Self.stallTime < .now else {
+            return known.trouble
+        }
+        return "a backup has finished no upload for five minutes (check \(store.address) and the network)"
+    }
 
     /// A volume's restore points as they are in the object store now, ascending.
     func points(of volume: VolumeID) throws -> [RestorePoint] {
@@ -192,11 +209,12 @@ final class Backups: Sendable {
     private func makePoint(of cluster: ClusterRecord, atLeast lsn: LSN, isPinned: Bool) throws -> RestorePoint {
         let id = cluster.volume
         let began = ContinuousClock.now
-        defer { state.withLock { $0.volumes[id]?.running -= 1 } }
+        state.withLock { if $0.volumes[id]?.progressed == nil { $0.volumes[id]?.progressed = began } }
+        defer { state.withLock { $0.volumes[id]?.endBackup() } }
         do {
             // Snapshots and final backups cannot count on a later backup to replace lost objects.
             let known = state.withLock { $0.volumes[id] } ?? Volume()
-            let isChecked = isPinned || known.lastWrite != nil || !known.lost.isEmpty
+            let isChecked = isPinned || known.lastWrite != nil || !known.lost.isEmpty || known.isNewestBroken
             let points = try send(id, atLeast: lsn, checkingIdleGroups: isChecked)
             guard let newest = points.last else {
                 throw RegionError("there is no restore point of \(cluster.id)", remedy: "try again")
@@ -256,7 +274,10 @@ final class Backups: Sendable {
         let end = try durableEnd(of: id, told: lsn)
         let backup = try backup(of: id, note)
         return try backup.take(reader, atLeast: end, checkingIdleGroups: checkingIdleGroups, claim: begin) { sent in
-            state.withLock { $0.volumes[id]?.sentBytes = sent }
+            state.withLock { state in
+                state.volumes[id]?.sentBytes = sent
+                state.volumes[id]?.progressed = .now
+            }
         }
     }
 
@@ -295,6 +316,11 @@ final class Backups: Sendable {
         // An operator may have written it, with a line feed.
         let found = try store.get("store").map { String(decoding: $0, as: UTF8.self).filter { !$0.isWhitespace } }
         if let known, found == known { return }
+        if let found, found.count > 16 || UInt64(found, radix: 16) == nil {
+            throw RegionError(
+                "\(store.location(of: "store")) is not the ID of a backup store",
+                remedy: "check the address" + (known.map { "; if the object is damaged, write \($0) into it" } ?? ""))
+        }
         // Anything cached came from a different store.
         state.withLock { state in
             (state.snapshots, state.damagedSnapshots) = (nil, [:])

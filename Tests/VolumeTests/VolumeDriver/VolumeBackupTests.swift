@@ -16,6 +16,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     private let inner: DirectoryStore
     /// Runs once, in place of the next file upload.
     var onNextFile: (() throws -> Void)?
+    /// The name of that upload.
+    private(set) var refused: String?
     /// Runs once, before the next manifest is read.
     var onNextManifest: (() throws -> Void)?
     /// Runs once, before the next manifest is removed.
@@ -23,6 +25,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     /// The operations left before the store becomes unreachable.
     var removalsLeft = Int.max
     var filesLeft = Int.max
+    /// How many more lists of restore points come back empty, and how many more of them are said to be missing.
+    var (emptyLists, deniedPoints) = (0, 0)
     /// How many files it was given.
     private(set) var files = 0
     /// How many names it has listed, and how many small objects it has returned.
@@ -35,6 +39,10 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     func get(_ name: String, file path: String) throws { try inner.get(name, file: path) }
 
     func objects(_ prefix: String, after start: String) throws -> [ListedObject] {
+        if prefix.hasSuffix("/points/"), emptyLists > 0 {
+            emptyLists -= 1
+            return []
+        }
         let found = try inner.objects(prefix, after: start)
         listed += found.count
         return found
@@ -42,6 +50,10 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
 
     func get(_ name: String) throws -> Data? {
         if name.contains("manifest-") { try onNextManifest.take()?() }
+        if name.contains("/points/"), deniedPoints > 0 {
+            deniedPoints -= 1
+            return nil
+        }
         read += 1
         return try inner.get(name)
     }
@@ -56,6 +68,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     func put(_ name: String, file path: String) throws {
         if let event = onNextFile {
             onNextFile = nil
+            refused = name
             return try event()
         }
         guard filesLeft > 0 else { throw ObjectStoreError("the store is out of reach", remedy: "none") }
@@ -202,7 +215,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             try Self.settle(fixture, ring)
             #expect(try fixture.restore(fixture.take()) == ["a": "m"])
             #expect(try fixture.restore(points[11]) == ["a": "l"])
-            try fixture.catalog.removeAll(but: [], of: Self.volume)
+            try fixture.catalog.expire(Self.volume) { _ in [] }
             #expect(try fixture.catalog.store.list("") == [])
         }
     }
@@ -230,6 +243,47 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             ring.write(text, to: 1)
             try settle(fixture, ring)
             return try fixture.take()
+        }
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func `one wrong answer of the store costs no restore point`(isList: Bool, isBackedUp: Bool) throws {
+        try run { fixture, ring in
+            let points = try Self.take(["1", "2"], fixture, &ring)
+            if isList { fixture.store.emptyLists = 1 } else { fixture.store.deniedPoints = 1 }
+            func all(_ found: [RestorePoint]) -> Set<UInt64> { Set(found.map(\.lsn)) }
+            _ =
+                try? isBackedUp
+                ? fixture.newBackup().expire(keeping: all) : fixture.catalog.expire(Self.volume, keeping: all)
+            #expect(fixture.store.emptyLists + fixture.store.deniedPoints == 0)
+            #expect(try points.map { try fixture.restore($0)["a"] } == ["1", "2"])
+        }
+    }
+
+    @Test func `known restore points survive a store that keeps leaving them out of its list`() throws {
+        try run { fixture, ring in
+            let points = try Self.take(["1", "2"], fixture, &ring)
+            fixture.store.emptyLists = .max
+            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) }.points == points)
+            #expect(try fixture.catalog.expire(Self.volume, expecting: points) { Set($0.map(\.lsn)) }.points == points)
+            #expect(try points.map { try fixture.restore($0)["a"] } == ["1", "2"])
+        }
+    }
+
+    @Test func `an upload of the previous process that arrives late damages no later backup`() throws {
+        try run { fixture, ring in
+            try fixture.catalog.save(fixture.note, of: Self.volume)
+            _ = try Self.take(["1"], fixture, &ring)
+            ring.write("2", to: 1)
+            try Self.settle(fixture, ring)
+            fixture.store.filesLeft = 0
+            fixture.store.onNextFile = { throw ObjectStoreError("no answer", remedy: "none") }
+            #expect(throws: ObjectStoreError.self) { try fixture.take() }
+            fixture.store.filesLeft = .max
+            let end = LSN(fixture.driver.status().end)
+            let later = try #require(try fixture.newBackup().take(fixture.reader, atLeast: end).last)
+            try fixture.store.put(#require(fixture.store.refused), Data("late".utf8))
+            #expect(try fixture.restore(later) == ["a": "2"])
         }
     }
 
@@ -318,7 +372,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 points.append(try fixture.take())
             }
             let last = points.removeLast()
-            try fixture.catalog.removeAll(but: points, of: Self.volume)
+            try fixture.catalog.expire(Self.volume) { _ in [points[0].lsn] }
             #expect(try fixture.catalog.points(of: Self.volume) == points)
             #expect(try fixture.restore(points[0]) == ["a": "1"])
             #expect(throws: ObjectStoreError.self) { try fixture.restore(last) }
@@ -333,11 +387,11 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 try fixture.catalog.save(fixture.note, of: Self.volume)
                 _ = try fixture.take()
                 fixture.store.removalsLeft = removals
-                let isComplete = (try? fixture.catalog.removeAll(but: [], of: Self.volume)) != nil
+                let isComplete = (try? fixture.catalog.expire(Self.volume) { _ in [] }) != nil
                 fixture.store.removalsLeft = .max
                 if isComplete { break }
                 #expect(try fixture.catalog.volumes() == [Self.volume])
-                try fixture.catalog.removeAll(but: [], of: Self.volume)
+                try fixture.catalog.expire(Self.volume) { _ in [] }
                 #expect(try fixture.catalog.store.list("") == [])
             }
         }
@@ -541,7 +595,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             let document = try #require(try fixture.store.get(name))
             try fixture.store.remove(name)
             #expect(try fixture.backup.expire { _ in [first.lsn, second.lsn] }.lost == [name])
-            #expect(try fixture.catalog.removeAll(but: [], wanted: [first.lsn], of: Self.volume) == [name])
+            #expect(try fixture.catalog.expire(Self.volume) { _ in [first.lsn] }.lost == [name])
             try fixture.store.put(name, document)
             #expect(try fixture.restore(first) == ["a": "1"])
         }
