@@ -646,6 +646,82 @@ def test_a_wiped_host_elects_no_machine_that_lacks_a_cluster(make_region):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_wiped_host_does_not_confirm_a_deposed_supervisor(make_region, is_lost):
+    """It has forgotten its vote for the successor, which is down."""
+    machines = Machines(make_region, "--take-over-after", "0")
+    deposed, successor, wiped = machines.by_zone.values()
+    wait_all(deposed, 1)
+    until("all hosts have the newest copy", lambda: len({revision(each) for each in machines.by_zone.values()}) == 1)
+    machines.kill("a")
+    successor.down()
+    successor.command("up", "--detach", "--take-over")
+    for zone in "bc":
+        machines.kill(zone)
+    shutil.rmtree(wiped.directory)
+    wiped.command("host", deposed.directory / "hosts/c.json", "--detach")
+    deposed.command("up", "--detach", "--timeout", 1, check=False)
+    copy = wiped.directory / "storage/storage-c/metadata.sqlite"
+    until("it decides", lambda: copy.exists() or deposed.has_logged("the host of zone b must confirm"))
+    assert not copy.exists() and not deposed.process("instance-demo-1")
+    if is_lost:
+        deposed.down()
+        deposed.command("up", "--detach", "--allow-data-loss", "--timeout", 1, check=False)
+    else:
+        # These machines share the loopback port, so a start fails until the other supervisor has stepped down.
+        until("it starts", lambda: "in use" not in successor.command("up", "--detach", "--timeout", 1, check=False).stderr)
+        assert machines.agreed_supervisor() is successor
+    until("the wiped host has the metadata", copy.exists)
+
+
+@pytest.mark.long
+def test_a_running_supervisor_checks_a_host_again_that_returns_wiped(make_region):
+    """The supervisor may have been cut off and deposed meanwhile."""
+    machines = Machines(make_region, "--no-api", "--no-demo", "--take-over-after", "0")
+    region, _, wiped = machines.by_zone.values()
+    copy = wiped.directory / "storage/storage-c/metadata.sqlite"
+    until("it has a copy", copy.exists)
+    for zone in "bc":
+        machines.kill(zone)
+    shutil.rmtree(wiped.directory)
+    wiped.command("host", region.directory / "hosts/c.json", "--detach")
+    until("the supervisor decides", lambda: copy.exists() or region.has_logged("the host of zone b must confirm"))
+    assert not copy.exists()
+    machines.start("b")
+    until("the wiped host has the metadata", copy.exists)
+    region.wait_nodes("up")
+
+
+@pytest.mark.long
+def test_a_wiped_host_is_not_counted_on_for_older_clusters(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    region, wiped, _ = machines.by_zone.values()
+    wait_all(region, 1)
+    region.wait_caught_up()
+    machines.kill("b")
+    shutil.rmtree(wiped.directory)
+    wiped.command("host", region.directory / "hosts/b.json", "--detach")
+    assert region.perform("ensureCluster", cluster="later", engine="postgres", port=5432, superuser="u", password="secret-1")
+    assert region.perform("ensureInstance", cluster="later", instance="later-1")
+    status = region.wait("every node has a segment", lambda s: all(n.get("detail", {}).get("segments") for n in s["nodes"]))
+    assert [node["id"] for node in status["nodes"] if "lost its copies" in node.get("reason", "")] == ["b1", "b2"]
+    assert "demo cannot commit without this machine" in region.command("down", "--machine", check=False).stderr
+
+
+@pytest.mark.long
+def test_options_that_would_break_the_machines_are_refused_and_ignored_ones_named(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    region, host, _ = machines.by_zone.values()
+    region.down()
+    host.down()
+    assert "--readers must be given to the supervisor" in host.command("up", "--detach", "--readers", 1).stderr
+    for port in machines.port, machines.port + 4:
+        assert "that the machines use" in region.command("up", "--detach", "--port", port, check=False).stderr
+    moved = ["--host", f"c=10.213.0.3:{machines.port}", "--network", "10.213.0.0/28"]
+    assert "contains the host at 10.213.0.3" in region.command("up", "--detach", *moved, check=False).stderr
+
+
+@pytest.mark.long
 def test_a_wiped_host_gets_the_metadata_although_nothing_changes(make_region):
     machines = Machines(make_region, "--no-api", "--no-demo")
     region, wiped, _ = machines.by_zone.values()

@@ -28,6 +28,21 @@ def test_a_supervisor_refuses_the_invitation_of_another_machine(make_region):
     assert "is for the machine of zone b" in result.stderr
 
 
+@pytest.mark.long
+def test_an_invitation_for_another_address_changes_no_machine(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    region, host, _ = machines.by_zone.values()
+    region.down()
+    host.down()
+    invitation, old = json.loads((region.directory / "hosts/b.json").read_text()), region.directory / "old.json"
+    for machine, zone in (region, "a"), (host, "b"):
+        old.write_text(json.dumps({**invitation, "zone": zone, "address": {"host": "192.0.2.1", "port": machines.port}}))
+        assert f"--host {zone}=ADDRESS" in machine.command("host", old, "--detach", check=False).stderr
+    machines.start("b")
+    region.up()
+    assert region.status().get("host") is None
+
+
 def stopped_without_invitations(make_region):
     machines = Machines(make_region, "--take-over-after", "0")
     wait_all(machines.region, 1)

@@ -107,3 +107,14 @@ def test_a_machine_that_connects_from_another_address_says_so(lan, make_region):
             assert f"connects to {ADDRESSES[peer]} from {other}" in region.status()["misrouting"]
         finally:
             ip("-n", NAME + zone, "addr", "delete", f"{other}/32", "dev", "eth0")
+
+
+@pytest.mark.long
+def test_a_successor_serves_at_its_own_address_if_the_supervisor_did(lan, make_region):
+    machines = machines_on_network(make_region, "--network", ADDRESSES["a"], "--readers", 2, "--take-over-after", "8s")
+    wait_all(machines.region, 3)
+    machines.region.command("down", "--machine")
+    successor = machines.find_supervisor()
+    [zone] = (zone for zone, machine in machines.by_zone.items() if machine is successor)
+    successor.wait("the writer's endpoint has moved", lambda status: ADDRESSES[zone] in [
+        found.get("networkHost") for found in successor.cluster(status)["endpoints"] if found["kind"] == "writer"])

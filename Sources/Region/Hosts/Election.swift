@@ -102,6 +102,7 @@ struct Election: Sendable {
         let known = Set(try metadata.hosts().map(\.zone))
         try metadata.replace(hosts: others)
         try metadata.set(RegionSetup.absentSetting, to: others.map(\.zone).filter { !known.contains($0) }.joined())
+        try RegionSetup.moveNetwork(to: invitation.address, metadata)
         try metadata.set(RegionSetup.addressSetting, to: "\(invitation.address)")
         try metadata.set(RegionSetup.termSetting, to: try MetadataStore.text(term))
         guard unlink(directory.ownInvitation) == 0 else {

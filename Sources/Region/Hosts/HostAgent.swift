@@ -117,6 +117,7 @@ package final class HostAgent: Sendable {
                     "\(path) is for the machine of zone \(zone), but \(directory.path) is a supervisor's directory",
                     remedy: "run `borealis host` on that machine, and `borealis up` here")
             }
+            try invitation.checkAddress()
         }
         try Retirement.setAside(directory)
     }
@@ -134,17 +135,16 @@ package final class HostAgent: Sendable {
         }
         let given = try Invitation.load(path)
         try given.checkRegion(of: directory)
-        if isMember {
-            let known = try Invitation.load(directory.ownInvitation)
-            guard known.zone == given.zone else {
-                throw RegionError(
-                    "\(directory.path) belongs to zone \(known.zone)", remedy: "choose another directory with --data")
-            }
-            // The storage process would start with its old certificate, and still use it when it expires. Without
-            // settings it waits for the supervisor, which sends the renewed one.
-            if known.authority != given.authority {
-                unlink(directory.configuration(RegionSetup.storageRole(ofZone: given.zone)))
-            }
+        let known = try isMember ? Invitation.load(directory.ownInvitation) : given
+        guard known.zone == given.zone else {
+            throw RegionError(
+                "\(directory.path) belongs to zone \(known.zone)", remedy: "choose another directory with --data")
+        }
+        try given.checkAddress()
+        // The storage process would start with its old certificate, and still use it when it expires. Without settings
+        // it waits for the supervisor, which sends the renewed one.
+        if known.authority != given.authority {
+            unlink(directory.configuration(RegionSetup.storageRole(ofZone: given.zone)))
         }
         try ConfigurationFile.save(given, to: directory.ownInvitation)
         return given

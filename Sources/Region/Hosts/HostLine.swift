@@ -22,7 +22,12 @@ package final class HostLine: Sendable {
     private let metadata: MetadataStore?
     /// The version of the metadata that the supervisor started with.
     let start: Knowledge
+    /// The other hosts, which must answer for this one if it has no metadata.
+    private let witnesses: [HostLine]
+    /// Whether no witness is needed until the first `doubt`.
+    private let isTrusted: Atomic<Bool>
     private let isChecked = Atomic(false)
+    private let isDoubted = Atomic(false)
     /// How many parcels have been packed.
     private let parcels = Atomic(0)
 
@@ -31,7 +36,7 @@ package final class HostLine: Sendable {
     ///   - metadata: the supervisor's, with its present version; nil for a line that carries no parcels
     package init(
         _ host: HostRecord, _ context: TLSContext, from directory: DataDirectory, in term: Term?,
-        metadata: (store: MetadataStore, start: Knowledge)? = nil
+        metadata: (store: MetadataStore, start: Knowledge)? = nil, witnesses: [HostLine] = [], isTrusted: Bool = false
     ) {
         self.host = host
         self.directory = directory
@@ -39,15 +44,28 @@ package final class HostLine: Sendable {
         self.term = term
         self.metadata = metadata?.store
         start = metadata?.start ?? .none
+        self.witnesses = witnesses
+        self.isTrusted = Atomic(isTrusted)
     }
 
     /// The lines of a supervisor that is starting.
+    ///
+    /// - Parameter trustsEmptyHosts: whether a host without metadata needs no witness until contact with it is lost
     static func all(
-        to hosts: [HostRecord], from directory: DataDirectory, _ metadata: MetadataStore, _ authority: LocalAuthority
+        to hosts: [HostRecord], from directory: DataDirectory, _ metadata: MetadataStore, _ authority: LocalAuthority,
+        trustsEmptyHosts: Bool
     ) throws -> [HostLine] {
         let (context, term) = (try context(authority), try RegionSetup.term(metadata))
         let start = try metadata.knowledge()
-        return hosts.map { HostLine($0, context, from: directory, in: term, metadata: (metadata, start)) }
+        func line(to host: HostRecord, witnesses: [HostLine] = []) -> HostLine {
+            HostLine(
+                host, context, from: directory, in: term, metadata: (metadata, start), witnesses: witnesses,
+                isTrusted: trustsEmptyHosts)
+        }
+        return hosts.map { host in
+            let others = hosts.filter { $0.zone != host.zone }
+            return line(to: host, witnesses: others.map { line(to: $0) })
+        }
     }
 
     /// The supervisor's TLS identity and trusted authority.
@@ -71,32 +89,61 @@ package final class HostLine: Sendable {
         }
         let descriptor = LocalSocket.connect(
             host: address.host, port: address.port, timeoutMilliseconds: Self.connectMilliseconds)
-        guard let descriptor,
+        let invitation = directory.invitation(host.zone)
+        guard let descriptor else {
+            throw RegionError(
+                "\(name) does not answer at \(address)",
+                remedy:
+                    "run `borealis host` there; the first time, copy \(invitation) there and pass it as the argument")
+        }
+        guard
             let socket = LineSocket(
                 securing: descriptor, context, isServer: false, peer: Invitation.name(ofZone: host.zone),
                 patienceSeconds: timeoutSeconds)
         else {
             throw RegionError(
-                "\(name) does not answer at \(address)",
-                remedy: "run `borealis host` there; the first time, "
-                    + "copy \(directory.invitation(host.zone)) there and pass it as the argument")
+                "\(name) does not answer at \(address): the TLS handshake failed",
+                remedy: "check that the machine is responsive, that its clock is right, and that it was given "
+                    + invitation)
         }
         return socket
     }
 
-    /// Whether the host is known to have no metadata that the supervisor lacks.
+    /// Whether the host was found, at any time in this run, to have no metadata that the supervisor lacks.
     var isConfirmed: Bool { isChecked.load(ordering: .relaxed) }
 
+    /// Whether that was found since the last `doubt`.
+    var isCurrent: Bool { isConfirmed && !isDoubted.load(ordering: .relaxed) }
+
+    /// Call when contact is lost: the host may come back wiped.
+    func doubt() {
+        isTrusted.store(false, ordering: .relaxed)
+        isDoubted.store(true, ordering: .relaxed)
+    }
+
     /// Whether the host's metadata has changes that the supervisor's lacks, as after that was restored from a copy.
-    /// - Throws: `Superseded` if the host follows another supervisor, or an error if it does not answer
+    /// - Throws: `Superseded` if the host follows another supervisor, or an error if it does not answer or cannot tell
     func isAhead() throws -> Bool {
-        guard !isChecked.load(ordering: .relaxed) else { return false }
+        guard !isCurrent else { return false }
         var request = AdminRequest(.host)
         request.order = .report
         let copy = try AdminClient(self).send(request, timeoutSeconds: Self.reportSeconds).copy
         if let copy, try metadata?.supersedes(copy) == false { return true }
+        if copy == nil, !isTrusted.load(ordering: .relaxed) { try witnesses.forEach(hear) }
+        isDoubted.store(false, ordering: .relaxed)
         isChecked.store(true, ordering: .relaxed)
         return false
+    }
+
+    /// A wiped machine has forgotten the terms and changes that only it and one other machine knew of.
+    private func hear(_ witness: HostLine) throws {
+        witness.doubt()
+        guard let isAhead = try? witness.isAhead() else {
+            throw RegionError(
+                "\(name) has no metadata, so \(witness.name) must confirm that this machine's is current",
+                remedy: "start that host; if it is lost for good, restart with `borealis up --allow-data-loss`")
+        }
+        if isAhead { throw RegionError.isBehind(witness.host) }
     }
 
     /// - Parameter paths: of files in the supervisor's data directory

@@ -66,6 +66,15 @@ package struct Invitation: Codable, Hashable, Sendable {
                 + "move \(directory.tls) away and try again: another region would take over the directory's data")
     }
 
+    /// Throws if this machine cannot listen at the invitation's address. Call it before replacing a role that works.
+    func checkAddress() throws {
+        guard !Ports.isFree(address.port, host: address.host) else { return }
+        throw RegionError(
+            "cannot listen at \(address), for which the invitation was written",
+            remedy: "check that the port is free; if this machine has another address, run "
+                + "`borealis up --host \(zone)=ADDRESS` on the supervisor's machine, and use its new invitation")
+    }
+
     /// Nil if the directory has no readable certificate of an authority.
     private static func trusted(in directory: DataDirectory) -> Certificate? {
         try? Certificate(pemEncoded: String(contentsOfFile: directory.authorityFile, encoding: .utf8))

@@ -40,9 +40,10 @@ final class RemoteMachine: Machine {
     }
 
     /// The machines of a region, by zone.
-    static func all(of setup: RegionSetup, logger: Logger) throws -> [String: RemoteMachine] {
+    static func all(of setup: RegionSetup, trustsEmptyHosts: Bool, logger: Logger) throws -> [String: RemoteMachine] {
         guard !setup.hosts.isEmpty else { return [:] }
-        let lines = try HostLine.all(to: setup.hosts, from: setup.directory, setup.metadata, setup.authority)
+        let lines = try HostLine.all(
+            to: setup.hosts, from: setup.directory, setup.metadata, setup.authority, trustsEmptyHosts: trustsEmptyHosts)
         return Dictionary(
             uniqueKeysWithValues: lines.map { ($0.host.zone, RemoteMachine($0, setup.directory, logger: logger)) })
     }
@@ -92,6 +93,7 @@ final class RemoteMachine: Machine {
             return state.report != nil
         }
         if isNews {
+            line.doubt()
             logger.warning("lost contact with a host", metadata: ["zone": "\(line.host.zone)", "reason": "\(reason)"])
         }
         news.signal()

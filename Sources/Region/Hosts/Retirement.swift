@@ -49,7 +49,8 @@ enum Retirement {
         guard !hosts.isEmpty, try LocalAuthority.isUsed(in: directory.tls) else { return }
         let newer = Mutex<[Term]>([])
         let ahead = Mutex<[HostRecord]>([])
-        let lines = try HostLine.all(to: hosts, from: directory, metadata, LocalAuthority(existingIn: directory.tls))
+        let lines = try HostLine.all(
+            to: hosts, from: directory, metadata, LocalAuthority(existingIn: directory.tls), trustsEmptyHosts: true)
         lines.forEachAtOnce { line in
             do { if try line.isAhead() { ahead.withLock { $0.append(line.host) } } } catch {
                 if let error = error as? Superseded { newer.withLock { $0.append(error.term) } }

@@ -32,9 +32,24 @@ extension RegionSetup {
     }
 
     /// The most recently requested range.
-    static func network(_ wanted: String?, _ metadata: MetadataStore) throws -> AddressRange? {
-        if let wanted { try metadata.set(rangeSetting, to: try readNetwork(wanted).map { "\($0)" } ?? wanted) }
-        return try metadata.setting(rangeSetting).flatMap { AddressRange($0) }
+    static func network(_ wanted: String?, besides hosts: [HostRecord], _ metadata: MetadataStore) throws
+        -> AddressRange?
+    {
+        let range = try wanted.map(readNetwork) ?? metadata.setting(rangeSetting).flatMap { AddressRange($0) }
+        // The range's local route would cut this machine off from that host.
+        if let range, range.count > 1, let host = hosts.compactMap(\.address?.host).first(where: range.contains) {
+            throw RegionError("\(range) contains the host at \(host)", remedy: "set --network to an unused range")
+        }
+        if let wanted { try metadata.set(rangeSetting, to: range.map { "\($0)" } ?? wanted) }
+        return range
+    }
+
+    /// For a takeover, before the supervisor's address is changed. If that is the network, the new one replaces it.
+    static func moveNetwork(to new: MachineAddress, _ metadata: MetadataStore) throws {
+        guard let range = try metadata.setting(rangeSetting).flatMap({ AddressRange($0) }),
+            try range == address(metadata).flatMap({ AddressRange($0.host) })
+        else { return }
+        try metadata.set(rangeSetting, to: new.host)
     }
 
     /// Whether each machine of a multi-machine region serves cluster endpoints at its own address, which is the

@@ -85,7 +85,7 @@ struct RegionSetup {
         authority = try LocalAuthority(directory: directory.tls)
         layout = try Self.layout(options, metadata)
         (address, hosts) = try Self.machines(options, metadata)
-        network = try Self.network(options.network, metadata)
+        network = try Self.network(options.network, besides: hosts, metadata)
         servesAtMachines = try Self.servesAtMachines(hosts, metadata)
         try writeInvitations()
         try chooseNodes()
@@ -419,6 +419,16 @@ struct RegionSetup {
                     "\(other) and \(cluster.id) have the same port \(cluster.port)",
                     remedy: "choose another with --port or --mariadb-port")
             }
+        }
+        let engines = try metadata.instances().count
+        for machine in [address].compactMap({ $0 }) + hosts.compactMap(\.address) where servesAtMachines {
+            let own = machine.port..<machine.firstEnginePort + engines
+            guard let port = [options.port, options.mariaPort].compactMap({ $0 }).first(where: own.contains) else {
+                continue
+            }
+            throw RegionError(
+                "port \(port) is among those that the machines use, from \(machine.port) up",
+                remedy: "choose another with --port or --mariadb-port")
         }
         let busy = local.filter { !Ports.claim($0.port) }
         guard busy.isEmpty else {

@@ -2,6 +2,7 @@
 
 internal import Logging
 internal import Synchronization
+internal import VolumeModel
 
 /// Stopping the supervisor's machine, as for a reboot, while the region keeps running on the others.
 ///
@@ -25,6 +26,18 @@ extension Supervisor {
             throw RegionError(
                 "the region cannot continue without this machine, because it needs two other zones' machines",
                 remedy: "start them first, or stop the whole region with `borealis down`")
+        }
+        let now = try status()
+        var later = now
+        later.nodes.removeAll { hosts[$0.az] == nil }
+        for cluster in now.clusters {
+            func hasQuorum(_ report: StatusReport) -> Bool {
+                report.copiesUp(of: cluster) ?? 0 >= Membership.writeQuorum
+            }
+            guard hasQuorum(now), !hasQuorum(later) else { continue }
+            throw RegionError(
+                "\(cluster.id) cannot commit without this machine, because the others have fewer than four of its copies",
+                remedy: "repair the nodes that `borealis status` names, or stop the whole region with `borealis down`")
         }
     }
 

@@ -98,7 +98,8 @@ extension Supervisor {
 
     /// False if this supervisor reaches no majority of zones, and so may have a successor.
     var isInCharge: Bool {
-        !Succession.isEnough(hosts.count - 1) || Succession.isEnough(hosts.values.count { $0.contact != nil })
+        !Succession.isEnough(hosts.count - 1)
+            || Succession.isEnough(hosts.values.count { $0.contact != nil && $0.line.isCurrent })
     }
 
     /// Announces the network's addresses three times, because packets can be lost. A region on several machines goes on
@@ -150,6 +151,7 @@ extension Supervisor {
     func tidy(_ host: RemoteMachine) {
         var contact: Int?
         var retries = RetrySchedule()
+        var trouble: String?
         while !isEnding {
             let seen = host.news.value
             if host.contact != contact {
@@ -162,8 +164,15 @@ extension Supervisor {
                 }
             }
             if let report = host.report {
-                do { try end(report, on: host, &retries) } catch {
-                    logger.info("cannot remove obsolete instances from a host", metadata: ["error": "\(error)"])
+                do {
+                    try end(report, on: host, &retries)
+                    // The same trouble may have held up its copy.
+                    if trouble.take() != nil { setup.copies.retry() }
+                } catch {
+                    if trouble != "\(error)" {
+                        logger.info("cannot bring a host up to date", metadata: ["error": "\(error)"])
+                    }
+                    trouble = "\(error)"
                 }
             }
             host.news.wait(seen: seen, milliseconds: Self.lookMilliseconds)

@@ -71,7 +71,8 @@ extension Supervisor {
         if let remedy = Self.rollbackRemedy(nodes.compactMap(\.detail)) {
             throw RegionError("too few copies are left to replace \(node)", remedy: remedy)
         }
-        let lacking = nodes.filter { $0.state != .up || $0.detail?.segments.isEmpty != false }.map(\.id)
+        let empty = Self.emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
+        let lacking = nodes.filter { $0.state != .up || empty.contains($0.id) }.map(\.id)
         guard nodes.count - lacking.count == Membership.writeQuorum, !lacking.contains("\(node)") else { return }
         throw RegionError(
             "commits would stop during the replacement, because \(node) is one of only four working nodes",
@@ -372,7 +373,7 @@ extension Supervisor {
         guard let nodes = try? status().nodes, let members = try? setup.metadata.nodes().filter({ $0.state == .member })
         else { return nil }
         let down = members.map { "\($0.id)" }.filter { id in !nodes.contains { $0.id == id && $0.state == .up } }
-        let isEmpty = nodes.contains { $0.id == "\(old)" && $0.state == .up && $0.detail?.segments.isEmpty != false }
+        let isEmpty = Self.emptied(nodes.compactMap(\.detail), of: (try? setup.metadata.clusters()) ?? []).contains(old)
         guard members.count - down.count - (isEmpty ? 1 : 0) < Membership.writeQuorum else { return nil }
         let others = down.filter { $0 != "\(old)" }.joined(separator: " or ")
         return others.isEmpty ? nil : "there is no write quorum: start \(others), on an empty machine if need be"

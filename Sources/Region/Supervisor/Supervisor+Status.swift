@@ -25,7 +25,7 @@ extension Supervisor {
         let nodeRecords = isBrief ? [] : try setup.metadata.nodes()
         var report = StatusReport(
             clusters: try clusters(known.filter(setup.isWanted), answers),
-            nodes: nodes(nodeRecords, answers, hasData: known.contains { $0.state == .available }),
+            nodes: nodes(nodeRecords, answers, clusters: known),
             processes: isBrief ? [] : ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
             faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks,
@@ -234,18 +234,23 @@ extension Supervisor {
         return waiting ?? writer.reason ?? (writer.phase == .available ? nil : writer.progress)
     }
 
-    /// - Parameter hasData: whether a cluster exists, so that every member should have segments
+    /// The nodes that are up but have lost their copies of these clusters' volumes, as on a new disk.
+    static func emptied(_ nodes: [NodeStatus], of clusters: [ClusterRecord]) -> Set<NodeID> {
+        let volumes = Set(clusters.filter { $0.state == .available }.map { "\($0.volume)" })
+        // Such a node still gets the volumes that are created later.
+        return nodes.lacking(volumes)
+            .union(nodes.filter { !volumes.isEmpty && $0.state == .up && $0.segments.isEmpty }.map(\.node))
+    }
+
     private func nodes(
-        _ records: [NodeRecord], _ answers: [String: ProcessStatus], hasData: Bool
+        _ records: [NodeRecord], _ answers: [String: ProcessStatus], clusters: [ClusterRecord]
     ) -> [StatusReport.Node] {
         let rollback = Self.rollbackRemedy(answers.values.flatMap(\.nodes)).map {
             "two zones were restored from older copies (\($0))"
         }
         func status(of record: NodeRecord) -> NodeStatus? { answers[record.role]?.nodes.first { $0.node == record.id } }
-        let empty = records.filter { record in
-            hasData && record.state == .member
-                && status(of: record).map { $0.state == .up && $0.segments.isEmpty } == true
-        }.map(\.id)
+        let empty = Self.emptied(records.compactMap(status), of: clusters)
+            .intersection(records.filter { $0.state == .member }.map(\.id))
         return records.map { record in
             let (keeper, detail) = (keeper(ofRole: record.role), status(of: record))
             let remedy =

@@ -117,7 +117,8 @@ package final class Supervisor: Sendable {
         let store = BackupStore(try setup.backupAddress(), in: directory, environment: environment)
         backups = Backups(setup, store, logger: logger)
         try setup.metadata.beginRun()
-        hosts = try RemoteMachine.all(of: setup, logger: logger)
+        hosts = try RemoteMachine.all(
+            of: setup, trustsEmptyHosts: metadata == nil || options.allowsDataLoss, logger: logger)
         let lines = hosts.values.map(\.line)
         local = LocalMachine(
             directory: directory, executable: executable, environment: environment, logger: logger,

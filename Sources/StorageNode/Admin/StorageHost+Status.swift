@@ -71,6 +71,18 @@ extension [NodeStatus] {
                 .map { (status.node, $0) }
         }
     }
+
+    /// The nodes that are up but have nothing of one of these volumes, although its other copies count on them.
+    package func lacking(_ volumes: Set<String>) -> Set<NodeID> {
+        let first = copies.map(\.segment).filter { $0.group == 0 && volumes.contains($0.volume) }
+        let newest = Dictionary(first.map { ($0.volume, $0) }) { $0.membership >= $1.membership ? $0 : $1 }
+        let found = filter { status in
+            let own = Set(status.segments.map(\.volume))
+            return status.state == .up
+                && newest.contains { !own.contains($0) && $1.sets.allSatisfy { $0.contains(status.node) } }
+        }
+        return Set(found.map(\.node))
+    }
 }
 
 /// A snapshot of a segment's machine. Only this is read under the state lock, which commits wait for.

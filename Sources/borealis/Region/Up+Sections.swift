@@ -249,8 +249,9 @@ extension Up {
         @Flag(
             help:
                 """
-                With --take-over: accept the vote of a host that has lost its metadata. Clusters that were created \
-                while this machine was away are lost, and so are all commits since a backtrack or upgrade in that time.
+                Start or take over although one other machine is lost and the third has lost its metadata. Clusters \
+                that were created while this machine was away are lost, and so are all commits since a backtrack or \
+                upgrade in that time.
                 """)
         var allowDataLoss = false
         @Option(
@@ -273,7 +274,6 @@ extension Up {
         var network: String?
 
         func validate() throws {
-            if allowDataLoss, !takeOver { throw ValidationError("--allow-data-loss needs --take-over") }
             if let takeOverAfter, takeOverAfter.seconds != 0, !(5...600).contains(takeOverAfter.seconds) {
                 throw ValidationError("--take-over-after must be 0, or between 5s and 10m")
             }

@@ -41,6 +41,8 @@ struct Up: ParsableCommand {
     private var sections: [any UpSection] { [clusters, storage, backups, machines, aws] }
     private var start: MachineStart { MachineStart(region: region, programs: programs, logLevel: log.logLevel) }
 
+    private var staysHost: Bool { !machines.takeOver && region.directory.isOfHost }
+
     func validate() throws {
         if let text = ProcessInfo.processInfo.environment[MachineMemory.variable], MachineMemory.requested == nil {
             throw ValidationError("\(MachineMemory.variable)=\(text) is not a number of megabytes")
@@ -49,13 +51,18 @@ struct Up: ParsableCommand {
 
     func run() throws {
         try ResourceLimits.check()
+        if staysHost, machines.allowDataLoss { throw ValidationError("on a host, --allow-data-loss needs --take-over") }
+        let given = sections.flatMap(\.arguments).filter { $1 != nil }.map(\.0)
+        if staysHost, !background, !given.isEmpty {
+            Terminal.note("this machine is a host: \(given.joined(separator: ", ")) must be given to the supervisor")
+        }
         if detach { try announce(startDetached()) } else { try runForeground() }
     }
 
     // MARK: - Foreground
 
     private func runForeground() throws {
-        if !machines.takeOver, region.directory.isOfHost { try start.become(.host) }
+        if staysHost { try start.become(.host) }
         let signals = SignalWaiter()
         Terminal.bootstrapLogging()
         var logger = Logger(label: "borealis")
