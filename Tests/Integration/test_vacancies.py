@@ -22,6 +22,8 @@ def filled(make_region, layout):
     region.up("--group-bytes", "16M")
     with region.connect() as connection:
         connection.execute(f"CREATE TABLE t AS SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, {ROWS}) i")
+    # A group is opened in the background.
+    until("there are several groups", lambda: len(wait_members(region, "demo", "a1 a2 b1 b2 c1 c2")) > 1)
     return region
 
 
