@@ -227,7 +227,9 @@ package final class InstanceRunner: Sendable {
 
     /// Applies new engine settings, the current master password and the replication source. A running engine reloads
     /// its configuration if it can; user settings that need a restart wait for one.
-    func reconfigure(_ new: EngineSettings) throws {
+    ///
+    /// - Parameter isProvisional: see `Adoption`
+    func reconfigure(_ new: EngineSettings, isProvisional: Bool) throws {
         let (old, isNew) = settings.withLock { current in
             let old = current
             current.overrides = new.overrides
@@ -242,7 +244,7 @@ package final class InstanceRunner: Sendable {
         }
         state.withLock { state in
             // Settings that arrive before a loss are not a verdict on it.
-            if state.tending.lost != nil || state.tending.isFenced { state.tending.mayGoOn = true }
+            if state.tending.isFenced ? !isProvisional : state.tending.lost != nil { state.tending.mayGoOn = true }
             if old.replication != new.replication || old.overrides != new.overrides { state.tending.hasNews = true }
         }
         if isNew || state.withLock({ $0.isOutdated }) { try tellEngine(changesSince: old) }

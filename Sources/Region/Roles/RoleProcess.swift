@@ -249,7 +249,9 @@ package final class RoleProcess: Sendable {
         let isCalledBack =
             current.isIncomplete && (!role.mayCreate || role.isCloned == true)
             && role.engine.replication?.isPrimary == true
-        if isSame && !current.isStopping && !isCalledBack { return try current.reconfigure(role.engine) }
+        if isSame && !current.isStopping && !isCalledBack {
+            return try current.reconfigure(role.engine, isProvisional: adoption.isProvisional == true)
+        }
         successors.withLock { $0[role.id] = role }
         // Killing is safe: a reader's files are discarded, and a demoted writer already has a successor.
         let isKilled = current.role.part != .writer || role.part != .writer

@@ -207,6 +207,8 @@ package struct ProxyCommand: Codable, Sendable {
 package struct Adoption: Codable, Sendable {
     package var key: RoleConfiguration.Key
     package var instance: RoleConfiguration.Instance?
+    /// True if the sender may have a successor, else nil. A fenced writer then goes on waiting for its verdict.
+    var isProvisional: Bool?
 
     /// A later adoption with the same subject supersedes this one.
     var subject: String { instance.map { "instance \($0.id)" } ?? "volume \(key.volume)" }

@@ -62,6 +62,8 @@ extension Supervisor {
         guard !isHung else { return tell(adoption, onceReady: keeper, as: pid) }
         var request = AdminRequest(.adopt)
         request.adoption = adoption
+        // The writer may have been fenced since its last report.
+        request.adoption?.isProvisional = isInCharge ? nil : true
         do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
             logger.info(
                 "cannot send settings to a process", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
