@@ -680,6 +680,7 @@ def test_a_running_supervisor_checks_a_host_again_that_returns_wiped(make_region
     machines = Machines(make_region, "--no-api", "--no-demo", "--take-over-after", "0")
     region, _, wiped = machines.by_zone.values()
     copy = wiped.directory / "storage/storage-c/metadata.sqlite"
+    region.wait_nodes("up")
     until("it has a copy", copy.exists)
     for zone in "bc":
         machines.kill(zone)

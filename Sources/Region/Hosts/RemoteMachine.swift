@@ -88,12 +88,12 @@ final class RemoteMachine: Machine {
     }
 
     private func lose(_ reason: String) {
+        if line.isConfirmed { line.doubt() }
         let isNews = state.withLock { state in
             defer { (state.report, state.trouble) = (nil, reason) }
             return state.report != nil
         }
         if isNews {
-            line.doubt()
             logger.warning("lost contact with a host", metadata: ["zone": "\(line.host.zone)", "reason": "\(reason)"])
         }
         news.signal()

@@ -99,7 +99,7 @@ struct PeerCommand: ParsableCommand {
             while try !hasAnswered() {
                 guard ContinuousClock.now < end else {
                     throw RegionError(
-                        "\(peer.region) at \(peer.endpoint) is unreachable or refuses the invitation, which works only once",
+                        "\(peer.region) at \(peer.endpoint) is unreachable, or refuses this single-use invitation",
                         remedy: "retries continue in the background; see this region's control plane log for the cause")
                 }
                 usleep(100_000)
