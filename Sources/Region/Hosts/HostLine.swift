@@ -9,6 +9,9 @@ internal import Synchronization
 /// Every process of a region has a certificate that the storage processes trust. A host accepts commands only from the
 /// certificate named `supervisor`, and the supervisor sends them only to the one that names the zone's host.
 package final class HostLine: Sendable {
+    /// Whether the host was found to have no metadata that the supervisor lacks.
+    private enum Check { case pending, passed, passedBeforeLoss }
+
     /// The name in the supervisor's certificate.
     package static let supervisor = "supervisor"
     private static let connectMilliseconds = 2000
@@ -24,10 +27,9 @@ package final class HostLine: Sendable {
     let start: Knowledge
     /// The other hosts, which must answer for this one if it has no metadata.
     private let witnesses: [HostLine]
-    /// Whether no witness is needed until the first `doubt`.
-    private let isTrusted: Atomic<Bool>
-    private let isChecked = Atomic(false)
-    private let isDoubted = Atomic(false)
+    /// Whether its first check needs no witness.
+    private let isTrusted: Bool
+    private let check = Mutex(Check.pending)
     /// How many parcels have been packed.
     private let parcels = Atomic(0)
 
@@ -45,7 +47,7 @@ package final class HostLine: Sendable {
         self.metadata = metadata?.store
         start = metadata?.start ?? .none
         self.witnesses = witnesses
-        self.isTrusted = Atomic(isTrusted)
+        self.isTrusted = isTrusted
     }
 
     /// The lines of a supervisor that is starting.
@@ -109,36 +111,38 @@ package final class HostLine: Sendable {
         return socket
     }
 
-    /// Whether the host was found, at any time in this run, to have no metadata that the supervisor lacks.
-    var isConfirmed: Bool { isChecked.load(ordering: .relaxed) }
+    /// Whether the host has passed the check of its metadata at any time in this run.
+    var isConfirmed: Bool { check.withLock { $0 != .pending } }
 
-    /// Whether that was found since the last `doubt`.
-    var isCurrent: Bool { isConfirmed && !isDoubted.load(ordering: .relaxed) }
+    /// Whether it has since contact was last lost.
+    var isCurrent: Bool { check.withLock { $0 == .passed } }
 
     /// Call when contact is lost: the host may come back wiped.
-    func doubt() {
-        isTrusted.store(false, ordering: .relaxed)
-        isDoubted.store(true, ordering: .relaxed)
-    }
+    func doubt() { check.withLock { if $0 == .passed { $0 = .passedBeforeLoss } } }
 
     /// Whether the host's metadata has changes that the supervisor's lacks, as after that was restored from a copy.
     /// - Throws: `Superseded` if the host follows another supervisor, or an error if it does not answer or cannot tell
     func isAhead() throws -> Bool {
-        guard !isCurrent else { return false }
+        let before = check.withLock { $0 }
+        guard before != .passed else { return false }
+        let (isAhead, isEmpty) = try compare()
+        if isAhead { return true }
+        if isEmpty, before == .passedBeforeLoss || !isTrusted { try witnesses.forEach(hear) }
+        check.withLock { $0 = .passed }
+        return false
+    }
+
+    /// Asks the host for the version of its metadata.
+    private func compare() throws -> (isAhead: Bool, isEmpty: Bool) {
         var request = AdminRequest(.host)
         request.order = .report
         let copy = try AdminClient(self).send(request, timeoutSeconds: Self.reportSeconds).copy
-        if let copy, try metadata?.supersedes(copy) == false { return true }
-        if copy == nil, !isTrusted.load(ordering: .relaxed) { try witnesses.forEach(hear) }
-        isDoubted.store(false, ordering: .relaxed)
-        isChecked.store(true, ordering: .relaxed)
-        return false
+        return (try copy.flatMap { try metadata?.supersedes($0) } == false, copy == nil)
     }
 
     /// A wiped machine has forgotten the terms and changes that only it and one other machine knew of.
     private func hear(_ witness: HostLine) throws {
-        witness.doubt()
-        guard let isAhead = try? witness.isAhead() else {
+        guard let isAhead = try? witness.compare().isAhead else {
             throw RegionError(
                 "\(name) has no metadata, so \(witness.name) must confirm that this machine's is current",
                 remedy: "start that host; if it is lost for good, restart with `borealis up --allow-data-loss`")

@@ -88,7 +88,7 @@ final class RemoteMachine: Machine {
     }
 
     private func lose(_ reason: String) {
-        if line.isConfirmed { line.doubt() }
+        line.doubt()
         let isNews = state.withLock { state in
             defer { (state.report, state.trouble) = (nil, reason) }
             return state.report != nil
