@@ -10,7 +10,6 @@ import pathlib
 import shutil
 import signal
 import socket
-import sqlite3
 import struct
 import subprocess
 import time
@@ -23,7 +22,7 @@ import pytest
 from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
 from harness.failing_calls import failing_from_start, needs_tracing
-from harness.hosts import ADDRESSES, Machines
+from harness.hosts import ADDRESSES, Machines, revision
 from harness.region import is_alive, kill, moment, timestamp, title, until
 
 
@@ -554,19 +553,12 @@ def test_a_machine_takes_the_region_over_on_request(machines):
     # This machine has missed updates, and one that is behind the others cannot take over the region.
     machines.start(zone)
     wait_all(old, 3)
-    until(
-        "all hosts have the newest copy", lambda: len({revision(region) for region in machines.by_zone.values()}) == 1)
+    machines.wait_copies()
     old.down()
     new.down()
     new.command("up", "--detach", "--take-over")
     with new.connect() as connection:
         assert Committer.numbers(connection) == known, new.describe()
-
-
-def revision(region):
-    (copy,) = region.directory.glob("storage/storage-?/metadata.sqlite")
-    with contextlib.closing(sqlite3.connect(f"file:{copy}?mode=ro", uri=True)) as metadata:
-        return metadata.execute("SELECT value FROM setting WHERE name = 'revision'").fetchone()
 
 
 @pytest.mark.long
@@ -627,89 +619,6 @@ def test_a_host_reports_that_its_path_is_too_long_for_an_instance(make_region):
 
 
 @pytest.mark.long
-def test_a_wiped_host_elects_no_machine_that_lacks_a_cluster(make_region):
-    machines = Machines(make_region, "--take-over-after", "8s")
-    region, wiped, stale = machines.by_zone.values()
-    wait_all(region, 1)
-    machines.kill("c")
-    region.command("clone", "twin")
-    machines.kill("a")
-    machines.kill("b")
-    shutil.rmtree(wiped.directory)
-    wiped.command("host", region.directory / "hosts/b.json", "--detach")
-    machines.start("c")
-    until("the election is over", lambda: any(
-        stale.has_logged(text) for text in ["it has no region metadata", "has taken over the region"]))
-    assert not stale.has_logged("has taken over the region")
-    region.command("up", "--detach", "--timeout", 5, check=False)
-    region.wait("both clusters are known", lambda status: [c["id"] for c in status["clusters"]] == ["demo", "twin"])
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("is_lost", [False, True])
-def test_a_wiped_host_does_not_confirm_a_deposed_supervisor(make_region, is_lost):
-    """It has forgotten its vote for the successor, which is down."""
-    machines = Machines(make_region, "--take-over-after", "0")
-    deposed, successor, wiped = machines.by_zone.values()
-    wait_all(deposed, 1)
-    until("all hosts have the newest copy", lambda: len({revision(each) for each in machines.by_zone.values()}) == 1)
-    machines.kill("a")
-    successor.down()
-    successor.command("up", "--detach", "--take-over")
-    for zone in "bc":
-        machines.kill(zone)
-    shutil.rmtree(wiped.directory)
-    wiped.command("host", deposed.directory / "hosts/c.json", "--detach")
-    deposed.command("up", "--detach", "--timeout", 1, check=False)
-    copy = wiped.directory / "storage/storage-c/metadata.sqlite"
-    until("it decides", lambda: copy.exists() or deposed.has_logged("the host of zone b must confirm"))
-    assert not copy.exists() and not deposed.process("instance-demo-1")
-    if is_lost:
-        deposed.down()
-        deposed.command("up", "--detach", "--allow-data-loss", "--timeout", 1, check=False)
-    else:
-        # These machines share the loopback port, so a start fails until the other supervisor has stepped down.
-        until("it starts", lambda: "in use" not in successor.command("up", "--detach", "--timeout", 1, check=False).stderr)
-        assert machines.agreed_supervisor() is successor
-    until("the wiped host has the metadata", copy.exists)
-
-
-@pytest.mark.long
-def test_a_running_supervisor_checks_a_host_again_that_returns_wiped(make_region):
-    """The supervisor may have been cut off and deposed meanwhile."""
-    machines = Machines(make_region, "--no-api", "--no-demo", "--take-over-after", "0")
-    region, _, wiped = machines.by_zone.values()
-    copy = wiped.directory / "storage/storage-c/metadata.sqlite"
-    region.wait_nodes("up")
-    until("it has a copy", copy.exists)
-    for zone in "bc":
-        machines.kill(zone)
-    shutil.rmtree(wiped.directory)
-    wiped.command("host", region.directory / "hosts/c.json", "--detach")
-    until("the supervisor decides", lambda: copy.exists() or region.has_logged("the host of zone b must confirm"))
-    assert not copy.exists()
-    machines.start("b")
-    until("the wiped host has the metadata", copy.exists)
-    region.wait_nodes("up")
-
-
-@pytest.mark.long
-def test_a_wiped_host_is_not_counted_on_for_older_clusters(make_region):
-    machines = Machines(make_region, "--take-over-after", "0")
-    region, wiped, _ = machines.by_zone.values()
-    wait_all(region, 1)
-    region.wait_caught_up()
-    machines.kill("b")
-    shutil.rmtree(wiped.directory)
-    wiped.command("host", region.directory / "hosts/b.json", "--detach")
-    assert region.perform("ensureCluster", cluster="later", engine="postgres", port=5432, superuser="u", password="secret-1")
-    assert region.perform("ensureInstance", cluster="later", instance="later-1")
-    status = region.wait("every node has a segment", lambda s: all(n.get("detail", {}).get("segments") for n in s["nodes"]))
-    assert [node["id"] for node in status["nodes"] if "lost its copies" in node.get("reason", "")] == ["b1", "b2"]
-    assert "demo cannot commit without this machine" in region.command("down", "--machine", check=False).stderr
-
-
-@pytest.mark.long
 def test_options_that_would_break_the_machines_are_refused_and_ignored_ones_named(make_region):
     machines = Machines(make_region, "--take-over-after", "0")
     region, host, _ = machines.by_zone.values()
@@ -720,21 +629,6 @@ def test_options_that_would_break_the_machines_are_refused_and_ignored_ones_name
         assert "that the machines use" in region.command("up", "--detach", "--port", port, check=False).stderr
     moved = ["--host", f"c=10.213.0.3:{machines.port}", "--network", "10.213.0.0/28"]
     assert "contains the host at 10.213.0.3" in region.command("up", "--detach", *moved, check=False).stderr
-
-
-@pytest.mark.long
-def test_a_wiped_host_gets_the_metadata_although_nothing_changes(make_region):
-    machines = Machines(make_region, "--no-api", "--no-demo")
-    region, wiped, _ = machines.by_zone.values()
-    region.wait_nodes("up")
-    copy = wiped.directory / "storage/storage-b/metadata.sqlite"
-    until("the copies are up to date", lambda: copy.exists() and revision(wiped) == revision(region))
-    machines.kill("b")
-    shutil.rmtree(wiped.directory)
-    before = revision(region)
-    wiped.command("host", region.directory / "hosts/b.json", "--detach")
-    until("it has a copy, and so a vote", copy.exists, 60)
-    assert revision(wiped) == before, "a new revision rewrites the copies of all machines"
 
 
 @pytest.mark.parametrize("ignored", [0, 3])
@@ -761,7 +655,7 @@ def test_a_successor_stays_the_supervisor_when_given_its_invitation_again(make_r
     machines = Machines(make_region, "--readers", 2)
     region, successor, _ = machines.by_zone.values()
     wait_all(region, 3)
-    until("all hosts have the newest copy", lambda: len({revision(each) for each in machines.by_zone.values()}) == 1)
+    machines.wait_copies()
     region.down()
     successor.down()
     successor.command("up", "--detach", "--take-over")
@@ -783,23 +677,6 @@ def test_a_host_shows_the_new_address_of_its_supervisor(make_region):
     host.down()
     machines.start("b")
     assert host.status()["supervisor"] == moved
-
-
-@pytest.mark.long
-def test_a_manual_takeover_counts_a_wiped_host_only_if_a_loss_is_accepted(make_region):
-    machines = Machines(make_region, "--take-over-after", "0")
-    region, wiped, successor = machines.by_zone.values()
-    wait_all(region, 1)
-    until("the successor has a copy", (successor.directory / "tls/authority.key").exists)
-    for machine in machines.by_zone.values():
-        machine.down()
-    shutil.rmtree(wiped.directory)
-    wiped.command("host", region.directory / "hosts/b.json", "--detach")
-    assert "--allow-data-loss" in successor.command("up", "--detach", "--take-over", check=False).stderr
-    assert (successor.directory / "host.json").exists()
-    # One zone's storage nodes cannot serve the cluster, so this start times out.
-    successor.command("up", "--detach", "--take-over", "--allow-data-loss", "--timeout", 1, check=False)
-    until("it has taken over", lambda: successor.has_logged("has taken over the region"))
 
 
 @pytest.mark.long

@@ -1,12 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """A region of three machines, each simulated by a data directory and a local address."""
 
+import contextlib
+import shutil
 import signal
+import sqlite3
 import threading
 
 from .region import BOREALIS, children, free_port, is_alive, kill, until
 
 ADDRESSES = {"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
+
+
+def revision(region):
+    (copy,) = region.directory.glob("storage/storage-?/metadata.sqlite")
+    with contextlib.closing(sqlite3.connect(f"file:{copy}?mode=ro", uri=True)) as metadata:
+        return metadata.execute("SELECT value FROM setting WHERE name = 'revision'").fetchone()
 
 
 class Machines:
@@ -70,6 +79,14 @@ class Machines:
     def start(self, zone):
         """Restarts a host from its saved state."""
         self.by_zone[zone].command("host", "--detach")
+
+    def start_wiped(self, zone):
+        """Restarts a stopped host with an empty data directory and its first invitation."""
+        shutil.rmtree(self.by_zone[zone].directory)
+        self.by_zone[zone].command("host", self.by_zone["a"].directory / f"hosts/{zone}.json", "--detach")
+
+    def wait_copies(self):
+        until("all hosts have the newest copy", lambda: len({revision(each) for each in self.by_zone.values()}) == 1)
 
     def find_supervisor(self):
         """Waits until a machine runs the supervisor, and returns its data directory."""
