@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters that are restored, cloned or backtracked while a zone is down, and get their last two copies later."""
 
+import concurrent.futures
 import contextlib
 import sqlite3
 
@@ -90,6 +91,27 @@ def test_a_clone_is_made_and_backtracked_without_a_zone(make_region, layout):
     assert "only in the backups" not in result.stdout + result.stderr
     region.heal()
     wait_members(region, "copy", "a1 a2 b1 b2 c1 c2")
+    check_without_zone_b(region)
+
+
+def test_a_zone_is_lost_during_a_clone(make_region):
+    region = filled(make_region, "zones")
+
+    def volumes(node):
+        return {path.name for path in region.directory.glob(f"storage/*/{node}/vol-*")}
+
+    # Each group then takes seconds, so the zone fails between the first and the last.
+    region.fault("slow-disk", "c", "--ms", "1000")
+    before = volumes("c1")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        cloning = pool.submit(region.command, "clone", "copy", "--cluster", "demo")
+        abandoned = until("the clone has begun", lambda: volumes("c1") - before)
+        region.fault("kill-az", "c")
+        assert "cloning again without c1, c2" in cloning.result().stderr
+    assert len(wait_members(region, "copy", "a1 a2 b1 b2")) > 1
+    region.heal()
+    wait_members(region, "copy", "a1 a2 b1 b2 c1 c2")
+    until("the first attempt is deleted", lambda: not abandoned & volumes("??"))
     check_without_zone_b(region)
 
 

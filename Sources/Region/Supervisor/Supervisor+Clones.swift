@@ -89,19 +89,29 @@ extension Supervisor {
         let reader = try setup.reader(of: source.id)
         defer { reader.close() }
         let nodes = try setup.metadata.nodes().placement
-        let members = try waitForNodes(nodes, reader, tell)
+        var members = try waitForNodes(nodes, reader, tell)
         let tail = try place(reader, members)
-        let clone = try setup.newClone(of: source, under: masterKey)
-        try setup.metadata.begin(clone)
-        CrashPoint.pass("clone-begun")
-        do {
-            try tellKey(of: clone)
-            try reader.clone(to: clone.id, upTo: tail, on: members, progress: tell)
-            CrashPoint.pass("clone-made")
-            return (clone, nodes)
-        } catch {
-            giveUp(clone)
-            throw error is MergedAway ? error : RegionError("\(name) cannot be cloned: \(error)", remedy: "try again")
+        while true {
+            let clone = try setup.newClone(of: source, under: masterKey)
+            try setup.metadata.begin(clone)
+            CrashPoint.pass("clone-begun")
+            do {
+                try tellKey(of: clone)
+                try reader.clone(to: clone.id, upTo: tail, on: members, progress: tell)
+                CrashPoint.pass("clone-made")
+                return (clone, nodes)
+            } catch let failure as IncompleteClone where members.count - failure.nodes.count >= Membership.writeQuorum {
+                // Its segments count those nodes as members, so the next attempt needs another volume.
+                giveUp(clone)
+                members.removeAll(where: failure.nodes.contains)
+                let names = failure.nodes.map(\.description).joined(separator: ", ")
+                _ = emit(.progress("cloning again without \(names)"))
+                logger.warning("cloning again", metadata: ["without": "\(names)", "error": "\(failure)"])
+            } catch {
+                giveUp(clone)
+                if error is MergedAway { throw error }
+                throw RegionError("\(name) cannot be cloned: \(error)", remedy: "try again")
+            }
         }
     }
 

@@ -14,11 +14,18 @@ package struct MergedAway: Error, CustomStringConvertible {
     package init() {}
 }
 
+/// Some nodes have not created their part of a clone.
+package struct IncompleteClone: Error, CustomStringConvertible {
+    package let nodes: [NodeID]
+    /// The last failure of one of them.
+    package let description: String
+}
+
 /// Cloning a volume. Each node that takes part shares its own layers with the clone. A node that does not leaves a
 /// vacancy, and has to copy all the data when it fills it.
 extension VolumeReader {
-    /// How long a failing node is retried.
-    private static let cloneLimit: Duration = .seconds(60)
+    /// How long a node is retried if it is down, and if it is up. The latter may be busy cutting layers.
+    private static let cloneLimit: (down: Duration, up: Duration) = (.seconds(10), .seconds(60))
     /// Failures are not reported for this long: nodes learn the durable LSN shortly after the writer.
     private static let cloneDelay: Duration = .seconds(2)
 
@@ -46,7 +53,7 @@ extension VolumeReader {
     ///   - tail: where the shared log ends
     ///   - nodes: its members, at least a write quorum: see `holders`
     ///   - progress: called with the node being waited for
-    /// - Throws: `MergedAway`, or an error naming a node that has not succeeded within a minute
+    /// - Throws: `MergedAway`, `IncompleteClone`, or an error if the volume's namespace cannot be read
     package func clone(
         to clone: VolumeID, upTo tail: VolumeTail, on nodes: [NodeID], progress: (String) -> Void
     ) throws {
@@ -88,7 +95,10 @@ extension VolumeReader {
             let mergedAway = LayerStoreError.notRetained(lsn).description
             if found.failures.contains(where: { $0.contains(mergedAway) }) { throw MergedAway() }
             let time = began.duration(to: .now)
-            guard time < Self.cloneLimit else { throw DriverError(trouble) }
+            if time > Self.cloneLimit.up { throw IncompleteClone(nodes: left, description: trouble) }
+            if time > Self.cloneLimit.down, case let down = survey().silent.filter(left.contains), !down.isEmpty {
+                throw IncompleteClone(nodes: down, description: trouble)
+            }
             if time > Self.cloneDelay { progress(trouble) }
             usleep(100_000)
         }
