@@ -32,10 +32,16 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
         if case .system(_, _, let errno) = self, Errno.isShortage(errno) { errno } else { nil }
     }
 
+    /// Whether a peer's error, which arrives as text, is `damaged`.
+    package static func isDamage(_ description: String) -> Bool { description.contains(damageMark) }
+
+    /// Part of the wire format: see `isDamage`.
+    private static let damageMark = " is damaged: "
+
     package var description: String {
         switch self {
         case .damaged(let layer, let chunk, let what):
-            "layer \(layer)\(chunk.map { ", chunk \($0)" } ?? "") is damaged: \(what)"
+            "layer \(layer)\(chunk.map { ", chunk \($0)" } ?? "")\(Self.damageMark)\(what)"
         case .badManifest(let what): "read manifest: \(what)"
         case .notRetained(let lsn): "LSN \(lsn) is no longer readable"
         case .brokenChain(let expected, let found): "batch follows \(found), the layers end at \(expected)"

@@ -89,7 +89,7 @@ extension StorageHost {
                     .layerContent(copy: copy, layer: layer, offset: offset, count: Self.copyBytes), of: node)
                 guard bytes.readableBytes > 0 else { throw CallFailure("the peer's layer \(layer) is too short") }
                 try importer.append(bytes)
-            } catch let failure as CallFailure where failure.description.contains("is damaged") {
+            } catch let failure as CallFailure where LayerStoreError.isDamage(failure.description) {
                 guard try importer.appendOwn(count: Int(Self.copyBytes)) else { throw failure }
             }
         }
