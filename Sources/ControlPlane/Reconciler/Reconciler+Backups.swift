@@ -90,10 +90,12 @@ extension Reconciler {
 
 extension SnapshotRecord {
     /// Whether `borealis backup` has deleted or replaced the snapshot, or the source of a copy that is not made yet.
-    fileprivate func isGone(from found: ObservedBackups) -> Bool {
+    ///
+    /// - Parameter named: the snapshots in `found`, by name
+    fileprivate func isGone(from found: ObservedBackups, _ named: [String: [ObservedBackups.Snapshot]]) -> Bool {
         func isContained(in name: String) -> Bool {
             found.damagedSnapshots.contains(name)
-                || found.snapshots.contains { $0.name == name && isMeant(by: $0) && Timestamp($0.time) == created }
+                || named[name, default: []].contains { isMeant(by: $0) && Timestamp($0.time) == created }
         }
         switch (status, origin) {
         case (.available, _): return !isContained(in: planeID)
@@ -114,15 +116,15 @@ extension DesiredState {
             if let window = found.windows[cluster.planeID] { clusters[cluster.id]?.restorable = window }
         }
         for backup in retainedBackups.values where backup.window == nil { retainedBackups[backup.id] = nil }
-        for snapshot in snapshots.values where snapshot.isGone(from: found) { snapshots[snapshot.id] = nil }
+        let named = Dictionary(grouping: found.snapshots, by: \.name)
+        for snapshot in snapshots.values where snapshot.isGone(from: found, named) { snapshots[snapshot.id] = nil }
         let known = Set(snapshots.values.map(\.planeID)).union(snapshots.keys)
         for snapshot in found.snapshots where snapshot.isAvailable && !known.contains(snapshot.name) {
             guard let offer = offers.offer(snapshot.engine, snapshot.majorVersion) else { continue }
             snapshots[snapshot.name] = record(of: snapshot, offer)
         }
-        let foreign = found.snapshots.filter(\.isForeign)
         for snapshot in snapshots.values where snapshot.status == .available || snapshot.wasAvailable == true {
-            let isForeign = foreign.contains { $0.name == snapshot.planeID && snapshot.isMeant(by: $0) }
+            let isForeign = named[snapshot.planeID, default: []].contains { $0.isForeign && snapshot.isMeant(by: $0) }
             snapshots[snapshot.id]?.isForeign = isForeign ? true : nil
             // A deletion that was accepted before this was known would never end.
             if isForeign { snapshots[snapshot.id]?.status = .available }
