@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test func `a reader's lag is a gauge in milliseconds, and one that is not known is left out`() throws {
-        let lags = try Self.lines().filter { $0.contains("AuroraReplicaLag") }
+        let lags = try Self.lines().filter { $0.contains("AuroraReplicaLag") && !$0.hasPrefix("# HELP ") }
         #expect(
             lags == [
                 "# TYPE AuroraReplicaLag gauge",
@@ -92,20 +92,24 @@ import Testing
         let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().path
         let rules = try String(contentsOfFile: "\(folder)/../../Examples/prometheus/alerts.yml", encoding: .utf8)
         let used = names(in: rules.components(separatedBy: "\n").filter { $0.contains("expr:") })
-        let unknown = used.subtracting(names(in: try Self.lines()))
+        let unknown = used.subtracting(names(in: try Self.lines().filter { !$0.hasPrefix("#") }))
         #expect(!used.isEmpty)
         #expect(unknown.isEmpty)
     }
 
-    @Test func `each name is announced once, before all of its samples`() throws {
+    @Test func `each name is described and announced once, before all of its samples`() throws {
         var announced: [String] = []
+        var described: [String] = []
         for line in try Self.lines() {
-            if line.hasPrefix("# TYPE ") {
+            if line.hasPrefix("# HELP ") {
+                described.append(String(line.split(separator: " ")[2]))
+            } else if line.hasPrefix("# TYPE ") {
                 announced.append(String(line.split(separator: " ")[2]))
             } else {
                 #expect(line.prefix { $0 != "{" } == announced.last ?? "")
             }
         }
         #expect(Set(announced).count == announced.count)
+        #expect(described == announced)
     }
 }

@@ -89,8 +89,10 @@ package final class AuditTrail: Sendable {
     var metrics: String {
         let (waiting, omitted) = queue.withLock { ($0.count, $0.omitted) }
         return """
+            # HELP AuditRecordsWaiting Records of API calls that are not on disk yet.
             # TYPE AuditRecordsWaiting gauge
             AuditRecordsWaiting \(waiting)
+            # HELP AuditRecordsOmitted Records of API calls that were left out of the audit trail.
             # TYPE AuditRecordsOmitted counter
             AuditRecordsOmitted \(omitted)
 

@@ -15,43 +15,43 @@ extension StatusReport {
             let labels = [("DBClusterIdentifier", cluster.id)]
             for reader in cluster.readers {
                 guard let lag = reader.lagMs else { continue }
-                text.add(.gauge, "AuroraReplicaLag", labels + [("DBInstanceIdentifier", reader.id)], lag)
+                text.add(.auroraReplicaLag, labels + [("DBInstanceIdentifier", reader.id)], lag)
             }
             let lags = cluster.readers.compactMap(\.lagMs)
             if let longest = lags.max(), let shortest = lags.min() {
-                text.add(.gauge, "AuroraReplicaLagMaximum", labels, longest)
-                text.add(.gauge, "AuroraReplicaLagMinimum", labels, shortest)
+                text.add(.auroraReplicaLagMaximum, labels, longest)
+                text.add(.auroraReplicaLagMinimum, labels, shortest)
             }
             let instances = (cluster.writer.map { [($0, "WRITER")] } ?? []) + cluster.readers.map { ($0, "READER") }
             for (instance, role) in instances {
                 let own = labels + [("DBInstanceIdentifier", instance.id), ("Role", role)]
                 // A paused instance resumes when a client connects.
                 let isAvailable = instance.state == .available || instance.state == .paused
-                text.add(.gauge, "InstanceAvailable", own, isAvailable ? 1 : 0)
-                if let restarts = instance.restarts { text.add(.counter, "EngineRestarts", own, restarts) }
+                text.add(.instanceAvailable, own, isAvailable ? 1 : 0)
+                if let restarts = instance.restarts { text.add(.engineRestarts, own, restarts) }
             }
             // A writer that is locked has no sample of its own.
             let isDown = ![.available, .paused, .stopped].contains(cluster.status)
-            text.add(.gauge, "WriterDown", labels, isDown ? 1 : 0)
-            text.add(.counter, "Failovers", labels, cluster.failover?.number ?? 0)
-            if let last = cluster.failover?.milliseconds { text.add(.gauge, "FailoverMilliseconds", labels, last) }
-            text.add(.gauge, "BackupFailed", labels, cluster.backupTrouble == nil ? 0 : 1)
-            text.add(.gauge, "BackupDamaged", labels, cluster.backupDamage == nil ? 0 : 1)
-            if let vdl = cluster.vdl { text.add(.counter, "VolumeDurableLSN", labels, Int(vdl)) }
-            if let bytes = volumeBytes(of: cluster) { text.add(.gauge, "VolumeBytesUsed", labels, Int(bytes)) }
-            text.add(.gauge, "WriteQuorumLost", labels, cluster.status == .waiting ? 1 : 0)
-            if let copies = copiesUp(of: cluster) { text.add(.gauge, "VolumeCopiesUp", labels, copies) }
+            text.add(.writerDown, labels, isDown ? 1 : 0)
+            text.add(.failovers, labels, cluster.failover?.number ?? 0)
+            if let last = cluster.failover?.milliseconds { text.add(.failoverMilliseconds, labels, last) }
+            text.add(.backupFailed, labels, cluster.backupTrouble == nil ? 0 : 1)
+            text.add(.backupDamaged, labels, cluster.backupDamage == nil ? 0 : 1)
+            if let vdl = cluster.vdl { text.add(.volumeDurableLSN, labels, Int(vdl)) }
+            if let bytes = volumeBytes(of: cluster) { text.add(.volumeBytesUsed, labels, Int(bytes)) }
+            text.add(.writeQuorumLost, labels, cluster.status == .waiting ? 1 : 0)
+            if let copies = copiesUp(of: cluster) { text.add(.volumeCopiesUp, labels, copies) }
         }
         for node in nodes {
             let labels = [("StorageNode", node.id), ("AvailabilityZone", node.az)]
-            text.add(.gauge, "StorageNodeUp", labels, node.state == .up ? 1 : 0)
+            text.add(.storageNodeUp, labels, node.state == .up ? 1 : 0)
             guard let detail = node.detail else { continue }
-            if let free = detail.freeBytes { text.add(.gauge, "StorageNodeFreeBytes", labels, Int(clamping: free)) }
+            if let free = detail.freeBytes { text.add(.storageNodeFreeBytes, labels, Int(clamping: free)) }
             let lags = detail.segments.filter(\.isMember).map { segment -> UInt64 in
                 let newest = scls[segment.volume]?[segment.group]?.max() ?? 0
                 return newest - min(newest, segment.scl)
             }
-            if let lag = lags.max() { text.add(.gauge, "StorageNodeLagBytes", labels, Int(clamping: lag)) }
+            if let lag = lags.max() { text.add(.storageNodeLagBytes, labels, Int(clamping: lag)) }
         }
         return text.text
     }
@@ -112,20 +112,15 @@ extension StatusReport.Cluster {
 
 /// Samples grouped by name, as the format requires.
 private struct MetricsText {
-    enum Kind: String { case gauge, counter }
+    private var samples: [RegionMetric: [String]] = [:]
 
-    private var names: [String] = []
-    private var lines: [String: [String]] = [:]
-
-    mutating func add(_ kind: Kind, _ name: String, _ labels: [(name: String, value: String)], _ value: Int) {
-        if lines[name] == nil {
-            names.append(name)
-            lines[name] = ["# TYPE \(name) \(kind.rawValue)"]
-        }
+    mutating func add(_ metric: RegionMetric, _ labels: [(name: String, value: String)], _ value: Int) {
         // Names of clusters, instances and nodes have no character that would have to be escaped.
         let list = labels.map { "\($0.name)=\"\($0.value)\"" }.joined(separator: ",")
-        lines[name]?.append("\(name){\(list)} \(value)")
+        samples[metric, default: []].append("\(metric.name){\(list)} \(value)\n")
     }
 
-    var text: String { names.flatMap { lines[$0] ?? [] }.map { $0 + "\n" }.joined() }
+    var text: String {
+        RegionMetric.allCases.compactMap { metric in samples[metric].map { metric.header + $0.joined() } }.joined()
+    }
 }
