@@ -3,7 +3,11 @@
 /// An engine problem that an operator can act on: one line, including the remedy.
 package struct EngineError: Error, CustomStringConvertible, Equatable {
     /// The failures of an `EngineLink` that callers treat specially.
-    package enum Cause: Sendable { case loginRefused, databaseMissing }
+    package enum Cause: Sendable {
+        case loginRefused, databaseMissing
+        /// A statement gave up waiting for a client's lock. The link is still usable.
+        case lockTimeout
+    }
 
     package var problem: String
     package var remedy: String

@@ -29,7 +29,8 @@ import Testing
         try FileManager.default.createDirectory(atPath: "\(path)/pgdata/pg_twophase", withIntermediateDirectories: true)
         for file in files { try Data().write(to: URL(fileURLWithPath: "\(path)/pgdata/\(file)")) }
         let programs = [
-            "pg_controldata": Self.control.replacing("STATE", with: state), "postgres": "#!/bin/sh\necho \"$@\"",
+            "pg_controldata": Self.control.replacing("STATE", with: state),
+            "postgres": "#!/bin/sh\ncase $* in *' -C '*) echo \(asked) ;; *) echo \"$@\" ;; esac",
         ]
         for (name, text) in programs {
             try text.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)
@@ -86,7 +87,7 @@ import Testing
     @Test func `after a clean shutdown only a standby keeps the previous limits`() throws {
         #expect(try !commandLine("shut down").contains("max_prepared_transactions"))
         let standby = try commandLine("shut down", files: ["standby.signal"])
-        #expect(standby.contains("-c max_prepared_transactions=50 -c max_wal_senders=20 -c max_worker_processes=8\n"))
+        #expect(standby.contains("-c max_prepared_transactions=50 -c max_wal_senders=20 -c max_worker_processes=8 "))
     }
 
     @Test func `adopting files from a backup drops replication slots and stops at the first error`() throws {

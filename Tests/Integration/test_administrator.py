@@ -4,6 +4,9 @@ copy. No setting may break readers or clones, or be irreversible."""
 
 import contextlib
 import json
+import pathlib
+import shutil
+import tempfile
 
 import psycopg
 import pytest
@@ -21,7 +24,8 @@ def region(make_region):
             "CREATE TABLE kept AS SELECT 1 AS n", "ALTER SYSTEM SET port = 1", "ALTER SYSTEM SET hot_standby = off",
             "ALTER SYSTEM SET primary_conninfo = 'host=/nowhere'", "ALTER SYSTEM SET primary_slot_name = absent",
             "ALTER SYSTEM SET recovery_target_time = '2020-01-01 00:00+00'",
-            "ALTER SYSTEM SET max_worker_processes = 4", "ALTER ROLE postgres SET default_transaction_isolation = serializable",
+            "ALTER SYSTEM SET max_worker_processes = 4", "ALTER SYSTEM SET restore_command = 'sleep 600'",
+            "ALTER ROLE postgres SET default_transaction_isolation = serializable",
         ]:
             connection.execute(statement)
     return region
@@ -212,6 +216,97 @@ def test_a_clone_hides_the_origins_without_which_pglogical_does_not_connect(own)
     with psycopg.connect(url) as connection:
         names = connection.execute("SELECT roname FROM pg_replication_origin ORDER BY roident").fetchall()
     assert names == [("disabled_1_pgl_shop_provider_feed",), ("pglike",)]
+
+
+def restart(region):
+    region.down()
+    region.up()
+
+
+@pytest.mark.long
+def test_a_reader_follows_after_the_writer_has_restarted_without_wal_senders(own):
+    with own.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        connection.execute("ALTER SYSTEM SET max_wal_senders = 0")
+    restart(own)
+    own.command("instance", "add")
+    with own.connect() as connection:
+        until("the reader streams", lambda: connection.execute("TABLE pg_stat_replication").fetchall(), 30)
+
+
+@pytest.mark.long
+def test_the_limit_of_prepared_transactions_rises_but_does_not_fall_while_there_are_some(own):
+    def limit_after(asked):
+        with own.connect() as connection:
+            connection.execute(f"ALTER SYSTEM SET max_prepared_transactions = {asked}")
+        restart(own)
+        with own.connect() as connection:
+            connection.execute(f"BEGIN; PREPARE TRANSACTION 'after {asked}'")
+            return int(connection.execute("SHOW max_prepared_transactions").fetchone()[0])
+    assert [limit_after(asked) for asked in (1, 10, 0)] == [1, 10, 10]
+
+
+@pytest.fixture
+def archive():
+    """A directory that the account of any cluster can write to."""
+    path = pathlib.Path(tempfile.mkdtemp(prefix="bt-archive-", dir="/var/tmp"))
+    path.chmod(0o777)
+    yield path
+    shutil.rmtree(path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way", ["option", "statement"])
+def test_a_clone_leaves_the_archive_to_its_source(make_region, archive, way):
+    settings = {"archive_mode": "on", "archive_command": f"test ! -f {archive}/%f && cp %p {archive}/%f"}
+    region = make_region(arguments=["--no-api"])
+    region.up(*(f"--set={name}={value}" for name, value in settings.items() if way == "option"))
+    if way == "statement":
+        with region.connect() as connection:
+            for name, value in settings.items():
+                connection.execute(f"ALTER SYSTEM SET {name} = '{value}'")
+        restart(region)
+    url = json.loads(region.command("clone", "spare", "--json").stdout)["url"]
+    with psycopg.connect(url, autocommit=True) as connection:
+        assert connection.execute("SHOW archive_mode").fetchone() == ("off",)
+        connection.execute("ALTER SYSTEM RESET archive_mode")
+        assert not connection.execute("SELECT FROM pg_file_settings WHERE name = 'archive_mode' AND setting = 'off'").rowcount
+    with region.connect() as connection:
+        [name] = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
+        outcome = "SELECT last_archived_wal = %s, failed_count FROM pg_stat_archiver"
+        until("the source has archived", lambda: connection.execute(outcome, [name]).fetchone() == (True, 0), 30)
+    region.down()
+
+
+@pytest.mark.long
+def test_a_queued_lock_on_the_roles_causes_no_failover(own):
+    own.command("instance", "add")
+    with own.connect() as holder, own.connect() as waiter:
+        holder.execute("BEGIN; SELECT count(*) FROM pg_authid")
+        # Longer than a writer may be silent.
+        waiter.execute("SET lock_timeout = '12s'")
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            waiter.execute("VACUUM FULL pg_authid")
+    assert own.cluster()["writer"]["id"] == "demo-1"
+
+
+@pytest.mark.long
+def test_a_query_that_holds_up_replay_outlasts_a_failover(own):
+    with own.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+    own.command("instance", "add", "heir")
+    own.command("instance", "add", "reports", "--set", "max_standby_streaming_delay=-1")
+    [url] = [found["url"] for found in wait_all(own, 3)["readers"] if found["id"] == "reports"]
+    with psycopg.connect(url, autocommit=True) as reporting:
+        reporting.execute("BEGIN; TABLE kept")
+        with own.connect() as connection:
+            connection.execute("ALTER TABLE kept ADD later int DEFAULT 2")
+        until("replay waits", lambda: reporting.execute("SELECT FROM pg_locks WHERE NOT granted").rowcount, 30)
+        own.command("failover", "--target", "heir")
+        # Longer than a reader may be without a stream.
+        reporting.execute("SELECT pg_sleep(15); COMMIT")
+        until("it streams again", lambda: reporting.execute("TABLE pg_stat_wal_receiver").rowcount, 30)
+        assert reporting.execute("TABLE kept").fetchall() == [(1, 2)]
 
 
 def test_a_setting_that_prevents_startup_is_reverted(region):

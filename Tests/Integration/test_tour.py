@@ -231,7 +231,7 @@ def test_a_command_stops_waiting_for_a_cluster_that_is_stopped(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
     with concurrent.futures.ThreadPoolExecutor() as threads:
-        command = threads.submit(region.command, "instance", "add", "--set", "restore_command=sleep 600", check=False)
+        command = threads.submit(region.command, "instance", "add", "--set", "pre_auth_delay=60", check=False)
         region.wait("the reader is listed", lambda status: status["clusters"][0]["readers"])
         for instance in "demo-2", "demo-1":
             assert region.perform("ensureInstance", cluster="demo", instance=instance, isRunning=False)

@@ -138,6 +138,7 @@ package struct PostgresConfiguration: Sendable {
         reason: "a secondary region that falls further behind must copy the whole cluster again")
 
     private static let recoveryReason = "the region decides where replay ends, and which instance is promoted"
+    private static let archiveReason = "readers get their WAL from the volume and the writer, never from an archive"
 
     /// Why a setting may not be changed; lower-case names.
     private static let managed: [String: String] = [
@@ -156,7 +157,8 @@ package struct PostgresConfiguration: Sendable {
         "promote_trigger_file": recoveryReason, "recovery_target": recoveryReason,
         "recovery_target_lsn": recoveryReason, "recovery_target_name": recoveryReason,
         "recovery_target_time": recoveryReason, "recovery_target_xid": recoveryReason,
-        "recovery_target_timeline": recoveryReason,
+        "recovery_target_timeline": recoveryReason, "recovery_end_command": recoveryReason,
+        "restore_command": archiveReason, "archive_cleanup_command": archiveReason,
         "logging_collector": "the instance manages the log", "log_destination": "the instance manages the log",
         ActivityIdentity.setting: ActivityIdentity.reason,
     ]

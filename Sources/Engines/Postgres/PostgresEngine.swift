@@ -31,8 +31,6 @@ package struct PostgresEngine: EngineAdapter {
     )
     /// None: its temporary files are in its data directory.
     package let scratchDirectories: [String] = []
-    /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
-    private static let awaitsCheckpoint: Int32 = 75
     private static let standbySignal = "standby.signal"
 
     package var logFile: String { EngineLog.postgresql.path(in: settings.directory) }
@@ -109,7 +107,8 @@ package struct PostgresEngine: EngineAdapter {
     }
 
     package func readerObstacle(after exit: ChildProcess.Exit) -> String? {
-        exit == .code(Self.awaitsCheckpoint) ? "the writer has not completed a checkpoint since its promotion" : nil
+        exit == .code(PostgresStartScript.awaitsCheckpoint)
+            ? "the writer has not completed a checkpoint since its promotion" : nil
     }
 
     /// The server exits with 0 after an immediate shutdown too. Only `ControlFileData.state` tells them apart, which is
@@ -211,6 +210,9 @@ package struct PostgresEngine: EngineAdapter {
     /// Subscriptions are disabled. Their slots are ahead of the copy, and may be in use: a source that is still running
     /// would miss whatever the copy confirms. Those of pglogical are not in a shared catalog, but their replication
     /// origins are. A worker that does not find its origin exits before it connects.
+    ///
+    /// Archiving is turned off. The copy writes other WAL under names that its source uses, and would archive the first
+    /// such file before any client could prevent it. ALTER SYSTEM cannot run conditionally, so its file is appended to.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let statements = "\(settings.directory)/adoption.sql"
         let name = PostgresLink.identifier(settings.superuser)
@@ -224,6 +226,12 @@ package struct PostgresEngine: EngineAdapter {
             THEN RAISE WARNING 'the master user is left unchanged, because a prepared transaction locks it'; \
             ELSE ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'; END IF; END
             """
+        let endingArchiving = """
+            BEGIN IF pg_catalog.current_setting('archive_mode') <> 'off' \
+            THEN COPY (VALUES (''), ('archive_mode = off')) TO PROGRAM 'cat >>postgresql.auto.conf'; \
+            RAISE WARNING 'archive_mode is now off: give this cluster an archive of its own, then use ALTER SYSTEM'; \
+            END IF; END
+            """
         // The id keeps the name unique in a copy of a copy.
         let disabled = "pg_catalog.format('disabled_%s_%s', roident, roname)"
         try writeOwn(
@@ -232,19 +240,17 @@ package struct PostgresEngine: EngineAdapter {
             SET lock_timeout = '1s'
             DO \(PostgresLink.literal(making))
             DO \(PostgresLink.literal(enabling))
+            DO \(PostgresLink.literal(endingArchiving))
             UPDATE pg_catalog.pg_subscription SET subenabled = false
             UPDATE pg_catalog.pg_replication_origin SET roname = \(disabled) WHERE roname ~ '^pgl_'
 
             """, to: statements)
-        return server(mount, mode: Self.singleUser, statements: statements)
+        return server(mount, statements: statements)
     }
 
     package func recovery(_ mount: EngineMount) -> Launch {
-        server(mount, mode: Self.singleUser, statements: "/dev/null")
+        server(mount, statements: "/dev/null")
     }
-
-    /// The settings may name a synchronous standby, but none exists.
-    private static let singleUser = ["--single", "-c", "exit_on_error=on", "-c", "synchronous_commit=local"]
 
     package func launch(_ mount: EngineMount) -> Launch {
         for name in ["initial-password", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
@@ -262,13 +268,10 @@ package struct PostgresEngine: EngineAdapter {
     }
 
     /// - Parameters:
-    ///   - mode: arguments before all others
     ///   - statements: a file for a server without a network to run in `template0`, the database that is least likely
     ///     to have been dropped; it must change only shared catalogs. Empty for a normal server.
     ///   - more: settings that nothing in the running server can override
-    private func server(
-        _ mount: EngineMount, mode: [String] = [], statements: String = "", more: [String: String] = [:]
-    ) -> Launch {
+    private func server(_ mount: EngineMount, statements: String = "", more: [String: String] = [:]) -> Launch {
         let files = ["config_file": "postgresql.conf", "hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"]
         // ALTER SYSTEM is stored in the volume and affects all instances. If it changed these, no instance could be
         // reached to undo it.
@@ -283,91 +286,16 @@ package struct PostgresEngine: EngineAdapter {
             .merging(own) { $1 }
             .merging(more) { $1 }
         let data = "\(mount.root)/\(dataDirectory)"
-        // The volume's files can only be read through the shim, so a script determines the limits that the server
-        // needs.
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         let isCopy = !statements.isEmpty || settings.isPassive == true
         let standing = isCopy ? "copy" : settings.replication?.isPrimary != nil ? "global" : ""
         var arguments = [
-            "-c", Self.startScript, data, settings.binaries, limits.joined(separator: " "), statements,
-            configuration.resetsAlterSystem ? "reset" : "", standing, "\(settings.binaries)/postgres",
+            "-c", PostgresStartScript.text, data, settings.binaries, limits.joined(separator: " "), statements,
+            configuration.resetsAlterSystem ? "reset" : "", standing, "-D", data,
         ]
-        arguments += mode + ["-D", data]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }
         return base("/bin/sh", mount, arguments: arguments, output: logFile)
     }
-
-    /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
-    /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` is `global` if the server may have been a
-    /// secondary cluster's and `copy` if it runs on a copy of the files, and the rest is its command line. `$3` to `$5`
-    /// may be empty.
-    ///
-    /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
-    /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
-    /// the volume, whichever instance ran the server, so a writer may lower their limit only if the last server shut
-    /// down cleanly and left none.
-    ///
-    /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
-    /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
-    /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
-    ///
-    /// For a while after a switchover, a secondary's pg_control still names the old timeline. Crash recovery of a copy
-    /// would end there and lose the later commits. Archive recovery follows the history files in pg_wal instead.
-    ///
-    /// There are statements to run only for files restored from a backup. Their replication slots have no consumers:
-    /// the retained WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are
-    /// therefore removed: postgresql.org/docs/15/continuous-archiving.html. So are a reader's, which would retain WAL
-    /// there and dead rows on the writer. That must happen through the shim, or the file table would keep their inodes.
-    ///
-    /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
-    /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
-    /// therefore starts if pg_control cannot be read. Any other server reports that itself.
-    ///
-    /// A standby's source and the end of its recovery are the region's choice, whatever ALTER SYSTEM says.
-    ///
-    /// The server's command line is not recorded. `pg_ctl restart` would run it without the shim, at the instance's
-    /// address, and its commits would never reach the volume.
-    private static let startScript = """
-        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ "$5" != global ]; } || exit
-        limits=$2 statements=$3 reset=$4 standing=$5
-        shift 5
-        [ -h "$0/postmaster.opts" ] || { rm -f "$0/postmaster.opts"; ln -s /dev/null "$0/postmaster.opts"; }
-        [ ! -s "$0/standby.signal" ] ||
-            printf '%s\\n' "$facts" | grep -Eq 'in archive recovery|down in recovery|ending location: *0/0+$' ||
-            exit \(awaitsCheckpoint)
-        if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
-        case $facts in
-            *'in archive recovery'* | *'shut down in recovery'*)
-                [ "$standing" != global ] || : >"$0/standby.signal"
-                if [ "$standing" = copy ] && ls "$0"/pg_wal/*.history >/dev/null 2>&1; then
-                    : >"$0/recovery.signal" || exit
-                    set -- "$@" -c restore_command=false -c hot_standby=off -c recovery_min_apply_delay=0
-                fi ;;
-        esac
-        [ -z "$reset" ] || [ ! -s "$0/postgresql.auto.conf" ] || mv "$0/postgresql.auto.conf" "$0/postgresql.auto.conf.old"
-        for limit in $limits; do
-            name=${limit%=*} asked=${limit#*=}
-            case $name in
-                max_prepared_transactions) fact=max_prepared_xacts ;;
-                max_locks_per_transaction) fact=max_locks_per_xact ;;
-                *) fact=$name ;;
-            esac
-            last=${facts#*"$fact setting:"}
-            last=$((${last%%[!0-9\\ ]*} + 0))
-            if [ -e "$0/standby.signal" ]; then
-                set -- "$@" -c "$name=$((last > asked ? last : asked))"
-            elif [ $fact = max_prepared_xacts ] && [ $last -gt "$asked" ]; then
-                printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$' && [ -z "$(ls "$0/pg_twophase")" ] ||
-                    set -- "$@" -c "$name=$last"
-            fi
-        done
-        ours='^(primary_|recovery_target|promote_trigger_file)'
-        if [ -e "$0/standby.signal" ] || [ -e "$0/recovery.signal" ]; then
-            ! grep -Eqs "$ours" "$0/postgresql.auto.conf" || sed -Ei "/$ours/d" "$0/postgresql.auto.conf"
-        fi
-        [ -z "$statements" ] || exec "$@" template0 <"$statements"
-        exec "$@"
-        """
 
     func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
         let variables: [String: String?] = [

@@ -135,9 +135,11 @@ package final class PostgresLink: EngineLink {
                 (SELECT coalesce(status, 'streaming') FROM pg_stat_wal_receiver),
                 EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'),
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
-                CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END
+                CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END,
+                EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+                    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'))
             """)
-        guard row.count == 5 else { throw EngineSilence("PostgreSQL did not report its replay position") }
+        guard row.count == 6 else { throw EngineSilence("PostgreSQL did not report its replay position") }
         let dead: String? =
             switch row[4] {
             case nil: "the replica was promoted manually"
@@ -145,10 +147,11 @@ package final class PostgresLink: EngineLink {
                 "replay is paused, either manually or because a limit such as max_connections is below the writer's"
             default: nil
             }
-        return ReplicaState(
+        var state = ReplicaState(
             replayedMicroseconds: row[0].flatMap { Int64($0) }, isReceiving: row[1] == "streaming",
-            position: row[3].flatMap(Self.position), isAtEnd: row[2] == "t",
-            dead: dead)
+            position: row[3].flatMap(Self.position), isAtEnd: row[2] == "t", dead: dead)
+        state.awaitsQuery = row[5] == "t"
+        return state
     }
 
     /// A condition on `pg_stat_activity` that leaves out the region's own sessions. Any user can take their name.
@@ -230,7 +233,7 @@ package final class PostgresLink: EngineLink {
             guard bytes <= Self.answerBytesMax else { throw EngineSilence("PostgreSQL's response is too long") }
             switch kind {
             case BackendMessage.ready:
-                if let failure { throw EngineError("PostgreSQL reported: \(failure.message)", remedy: "see its log") }
+                if let failure { throw Self.refusal(failure) }
                 return rows
             case BackendMessage.dataRow:
                 guard let row = message.postgresTextRow(at: 0, limit: end) else { throw Self.malformed }
@@ -260,6 +263,11 @@ package final class PostgresLink: EngineLink {
 
     private static let lost = EngineSilence("PostgreSQL disconnected or timed out")
     private static let malformed = EngineSilence("invalid PostgreSQL response")
+
+    private static func refusal(_ error: ServerError) -> EngineError {
+        let cause: EngineError.Cause? = error.code == "55P03" ? .lockTimeout : nil
+        return EngineError("PostgreSQL reported: \(error.message)", remedy: "see its log", cause: cause)
+    }
 
     /// postgresql.org/docs/15/errcodes-appendix.html
     private static func fatal(_ error: ServerError) -> EngineError {

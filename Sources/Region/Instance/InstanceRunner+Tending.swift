@@ -53,6 +53,9 @@ extension InstanceRunner {
                 case .mount: return
                 }
                 (mustTell, lastCause) = (false, nil)
+            } catch let error as EngineError where error.cause == .lockTimeout {
+                // A new link could wait for the same lock while it logs in, which would count as silence.
+                state.withLock { $0.tending.answered = .now }
             } catch {
                 let cause = (error as? EngineError)?.cause
                 let isNews = exchange(&lastCause, with: cause) != cause && cause != nil
@@ -236,13 +239,13 @@ extension InstanceRunner {
         let now = ContinuousClock.now
         let source = engine.settings.replication?.source
         let deafSince = state.withLock { state -> ContinuousClock.Instant? in
-            if source != state.tending.following.source { state.tending.following = (source, now) }
+            if source != state.tending.following.source || found.awaitsQuery { state.tending.following = (source, now) }
             if found.isReceiving {
                 state.tending.deafSince = nil
             } else if state.tending.deafSince == nil {
                 state.tending.deafSince = now
             }
-            // However long a failover took, the reader gets time to connect to the new writer.
+            // However long a failover or a conflict with a query took, the reader gets time to connect to the new writer.
             return state.tending.deafSince.map { max($0, state.tending.following.since) }
         }
         var reason = found.dead ?? (driver?.isOvergrown == true ? "its changed pages fill the disk" : nil)

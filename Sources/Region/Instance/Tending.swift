@@ -30,7 +30,7 @@ struct Tending {
     var divergedAt: String?
     /// When the reader stopped receiving a replication stream.
     var deafSince: ContinuousClock.Instant?
-    /// Reader: the writer that it follows, and since when.
+    /// Reader: the writer that it follows, and since when it has been able to connect to it.
     var following: (source: ReplicationSource?, since: ContinuousClock.Instant) = (nil, .now)
     /// Writer: the newest mark. Reader: the mark that it must reach before its read point may move.
     var mark: StreamMark?

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The shell script that starts every PostgreSQL server. It makes the decisions that depend on the volume's files, which
+/// can only be read through the shim.
+///
+/// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
+/// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` is `global` if the server may have been a
+/// secondary cluster's and `copy` if it runs on a copy of the files, and the rest are the server's arguments. `$3` to
+/// `$5` may be empty.
+enum PostgresStartScript {
+    /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
+    static let awaitsCheckpoint: Int32 = 75
+
+    static let text = [readControlFile, dropLeftovers, chooseRecovery, chooseLimits, pinRecovery, start]
+        .joined(separator: "\n")
+
+    /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
+    /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
+    /// therefore starts if pg_control cannot be read. Any other server reports that itself.
+    private static let readControlFile = """
+        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ "$5" != global ]; } || exit
+        postgres=$1/postgres limits=$2 statements=$3 reset=$4 standing=$5 altered=$0/postgresql.auto.conf
+        shift 5
+        [ ! -s "$0/standby.signal" ] ||
+            printf '%s\\n' "$facts" | grep -Eq 'in archive recovery|down in recovery|ending location: *0/0+$' ||
+            exit \(awaitsCheckpoint)
+        """
+
+    /// The server's command line is not recorded. `pg_ctl restart` would run it without the shim, at the instance's
+    /// address, and its commits would never reach the volume.
+    ///
+    /// There are statements to run only for files restored from a backup. Their replication slots have no consumers:
+    /// the retained WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are
+    /// therefore removed: postgresql.org/docs/15/continuous-archiving.html. So are a reader's, which would retain WAL
+    /// there and dead rows on the writer. That must happen through the shim, or the file table would keep their inodes.
+    private static let dropLeftovers = """
+        [ -h "$0/postmaster.opts" ] || { rm -f "$0/postmaster.opts"; ln -s /dev/null "$0/postmaster.opts"; }
+        if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
+        [ -z "$reset" ] || [ ! -s "$altered" ] || mv "$altered" "$altered.old"
+        """
+
+    /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
+    /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
+    /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
+    ///
+    /// For a while after a switchover, a secondary's pg_control still names the old timeline. Crash recovery of a copy
+    /// would end there and lose the later commits. Archive recovery follows the history files in pg_wal instead.
+    private static let chooseRecovery = """
+        case $facts in
+            *'in archive recovery'* | *'shut down in recovery'*)
+                [ "$standing" != global ] || : >"$0/standby.signal"
+                if [ "$standing" = copy ] && ls "$0"/pg_wal/*.history >/dev/null 2>&1; then
+                    : >"$0/recovery.signal" || exit
+                    set -- "$@" -c hot_standby=off -c recovery_min_apply_delay=0
+                fi ;;
+        esac
+        """
+
+    /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
+    /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
+    /// the volume, whichever instance ran the server, so a writer may lower their limit only if the last server shut
+    /// down cleanly and left none. Nor may ALTER SYSTEM leave the readers without WAL senders.
+    ///
+    /// `postgres -C` prints the value that a server would use. It costs a process, so cheaper conditions come first.
+    private static let chooseLimits = """
+        for limit in $limits; do
+            name=${limit%=*} asked=${limit#*=}
+            case $name in
+                max_prepared_transactions) fact=max_prepared_xacts ;;
+                max_locks_per_transaction) fact=max_locks_per_xact ;;
+                *) fact=$name ;;
+            esac
+            last=${facts#*"$fact setting:"}
+            last=$((${last%%[!0-9\\ ]*} + 0))
+            if [ -e "$0/standby.signal" ]; then
+                set -- "$@" -c "$name=$((last > asked ? last : asked))"
+            elif [ $fact = max_prepared_xacts ] && [ $last -gt 0 ]; then
+                { printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$' && [ -z "$(ls "$0/pg_twophase")" ]; } ||
+                    [ "$("$postgres" "$@" -C $name || echo 0)" -ge $last ] || set -- "$@" -c "$name=$last"
+            elif [ $fact = max_wal_senders ] && grep -iqs $name "$altered"; then
+                [ "$("$postgres" "$@" -C $name || echo 0)" -ge \(PostgresConfiguration.walSenders) ] ||
+                    [ "$("$postgres" "$@" -C wal_level)" = minimal ] || set -- "$@" -c "$name=$asked"
+            fi
+        done
+        """
+
+    /// The source of the WAL and the end of recovery are the region's choice, whatever ALTER SYSTEM says. An archive
+    /// is no source: after a backtrack, it has another history under the same file names. Archive recovery insists on
+    /// a command, so it gets one that finds nothing.
+    private static let pinRecovery = """
+        if [ -e "$0/standby.signal" ] || [ -e "$0/recovery.signal" ]; then
+            ours='^(primary_|recovery_target|promote_trigger_file)'
+            ! grep -Eqs "$ours" "$altered" || sed -Ei "/$ours/d" "$altered"
+            [ -e "$0/standby.signal" ] && restore= || restore=false
+            set -- "$@" -c restore_command=$restore -c archive_cleanup_command= -c recovery_end_command=
+        fi
+        """
+
+    /// In single-user mode, the settings may name a synchronous standby, but none exists.
+    private static let start = """
+        [ -n "$statements" ] || exec "$postgres" "$@"
+        exec "$postgres" --single -c exit_on_error=on -c synchronous_commit=local "$@" template0 <"$statements"
+        """
+}
