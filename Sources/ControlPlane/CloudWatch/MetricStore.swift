@@ -102,8 +102,10 @@ package final class MetricStore: Sendable {
         }
     }
 
-    /// A metric's samples, oldest first. Scans all samples in the time range: `CROSS JOIN` makes that SQLite's outer
-    /// loop.
+    /// A metric's samples, oldest first.
+    ///
+    /// Samples are stored by minute, which keeps writes and expiry cheap. To avoid reading those of other metrics, the
+    /// query skips from each stored minute to the next, and looks up its series there. `CROSS JOIN` fixes that order.
     ///
     /// - Parameters:
     ///   - minutes: since 1970
@@ -123,11 +125,16 @@ package final class MetricStore: Sendable {
             try Row.fetchAll(
                 db,
                 sql: """
-                    SELECT minute, value, unit FROM sample CROSS JOIN series ON series.id = sample.series
-                    WHERE minute >= ? AND minute < ? AND name = ? AND unit = ifnull(?, unit)
-                        AND instance = ifnull(?, instance) AND cluster = ifnull(?, cluster)
-                        AND role = ifnull(?, role) AND proxy = ifnull(?, proxy)
-                    ORDER BY minute
+                    WITH RECURSIVE stored (at) AS (
+                        SELECT (SELECT min(minute) FROM sample WHERE minute >= ?1)
+                        UNION ALL SELECT (SELECT min(minute) FROM sample WHERE minute > at) FROM stored WHERE at < ?2
+                    ), wanted AS MATERIALIZED (
+                        SELECT id, unit FROM series WHERE name = ?3 AND unit = ifnull(?4, unit)
+                            AND instance = ifnull(?5, instance) AND cluster = ifnull(?6, cluster)
+                            AND role = ifnull(?7, role) AND proxy = ifnull(?8, proxy))
+                    SELECT minute, value, unit
+                    FROM stored CROSS JOIN wanted CROSS JOIN sample ON minute = at AND series = id
+                    WHERE at < ?2 ORDER BY minute
                     """, arguments: arguments
             ).map { Found(minute: $0["minute"], value: $0["value"], unit: $0["unit"]) }
         }
