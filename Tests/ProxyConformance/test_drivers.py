@@ -367,8 +367,28 @@ def test_metrics(cluster):
     c.close()
 
 
+def test_the_series_of_a_removed_target_end(cluster):
+    """What it has counted stays in the total of its role."""
+    text, name = cluster.config.read_text(), "DatabaseConnectionsSetupSucceeded"
+    role = dict(TargetGroup="default", TargetRole="READ_WRITE")
+    target = dict(TargetGroup="default", Target=f"localhost:{cluster.primary.port}")
+
+    def is_counted():
+        with cluster.connect() as connection:
+            connection.execute("SELECT 1")
+        return cluster.metric(name, **target)
+    cluster.reconfigure(text.replace("      - {host: 127.0.0.1,", "      - {host: localhost,"))
+    try:
+        assert until(is_counted, 10)
+        total = cluster.metric(name, **role)
+    finally:
+        cluster.reconfigure(text)
+    assert until(lambda: not [labels for _, labels in cluster.metrics() if "localhost" in labels], 10)
+    assert cluster.metric(name, **role) >= total
+
+
 def test_metrics_of_a_removed_target(cluster):
-    """A removed target reports zero, and a target's maximum is a percentage of its connections."""
+    """Availability follows the list of targets, and a target's maximum is a percentage of its connections."""
     text = cluster.config.read_text()
     stranger = dict(TargetGroup="default", Target="127.0.0.1:1")
     reader = dict(TargetGroup="default", TargetRole="READ_ONLY")

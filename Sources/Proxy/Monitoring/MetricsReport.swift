@@ -8,60 +8,59 @@ import Synchronization
 ///
 /// The executable chooses the backend with `MetricsSystem.bootstrap`; `borealis proxy` uses `PrometheusMetrics`.
 final class MetricsReport: Sendable {
-    private let reported: Mutex<[String: Int64]> = Mutex([:])
-    private let shown: Mutex<[String: Meter]> = Mutex([:])
-
-    func give(_ snapshot: MetricsSnapshot, proxy: String) {
-        let own = [("ProxyName", proxy)]
+    /// The series of one report, by name and dimensions.
+    private struct Series {
+        var counters: [String: (counter: Counter, total: Int64)] = [:]
         var meters: [String: Meter] = [:]
-        give(snapshot.whole, own, nil, &meters)
-        for (name, metrics) in snapshot.endpoints { give(metrics, own + [("EndpointName", name)], .endpoint, &meters) }
+
+        mutating func add(_ metrics: ProxyMetrics, _ dimensions: [(String, String)], _ scope: ProxyMetrics.Scope?) {
+            for (name, total) in metrics.totals(in: scope) {
+                counters[Self.key(name, dimensions)] = (Counter(label: name, dimensions: dimensions), Int64(total))
+            }
+            for (name, value) in metrics.levels(in: scope) { set(name, value, dimensions) }
+        }
+
+        mutating func set(_ name: String, _ value: Int, _ dimensions: [(String, String)]) {
+            let meter = Meter(label: name, dimensions: dimensions)
+            meter.set(value)
+            meters[Self.key(name, dimensions)] = meter
+        }
+
+        private static func key(_ name: String, _ dimensions: [(String, String)]) -> String {
+            name + dimensions.map { "\u{0}\($0)\u{0}\($1)" }.joined()
+        }
+    }
+
+    private let previous = Mutex(Series())
+
+    /// Counters grow by what the snapshot adds to the previous one. The series of removed objects end.
+    func give(_ snapshot: MetricsSnapshot, proxy: String) {
+        previous.withLock { previous in
+            let series = Self.series(of: snapshot, proxy: proxy)
+            for (key, (counter, total)) in series.counters {
+                counter.increment(by: max(0, total - (previous.counters[key]?.total ?? 0)))
+            }
+            for (key, old) in previous.counters where series.counters[key] == nil { old.counter.destroy() }
+            for (key, old) in previous.meters where series.meters[key] == nil { old.destroy() }
+            previous = series
+        }
+    }
+
+    private static func series(of snapshot: MetricsSnapshot, proxy: String) -> Series {
+        let own = [("ProxyName", proxy)]
+        var series = Series()
+        series.add(snapshot.whole, own, nil)
+        for (name, metrics) in snapshot.endpoints { series.add(metrics, own + [("EndpointName", name)], .endpoint) }
         for (place, metrics) in snapshot.targets {
             guard let target = place.target else { continue }
-            let dimensions = [("TargetGroup", place.group), ("Target", "\(target)")]
-            give(metrics, own + dimensions, .target, &meters)
+            series.add(metrics, own + [("TargetGroup", place.group), ("Target", "\(target)")], .target)
         }
         for (place, metrics) in snapshot.roles {
             guard let role = place.role else { continue }
             let dimensions = own + [("TargetGroup", place.group), ("TargetRole", role.rawValue)]
-            give(metrics, dimensions, .target, &meters)
-            set("AvailabilityPercentage", metrics.availability, dimensions, &meters)
+            series.add(metrics, dimensions, .target)
+            series.set("AvailabilityPercentage", metrics.availability, dimensions)
         }
-        // Zero the meters that are no longer reported, or they would show their last value forever.
-        let gone = shown.withLock { shown in
-            defer { shown = meters }
-            return shown.filter { meters[$0.key] == nil }
-        }
-        for meter in gone.values { meter.set(0) }
-    }
-
-    private func give(
-        _ metrics: ProxyMetrics, _ dimensions: [(String, String)], _ scope: ProxyMetrics.Scope?,
-        _ meters: inout [String: Meter]
-    ) {
-        for (name, value) in metrics.totals(in: scope) { count(name, Int64(value), dimensions) }
-        for (name, value) in metrics.levels(in: scope) { set(name, value, dimensions, &meters) }
-    }
-
-    private static func key(_ name: String, _ dimensions: [(String, String)]) -> String {
-        name + dimensions.map { "\u{0}\($0)\u{0}\($1)" }.joined()
-    }
-
-    /// Increments the counter by the growth of `value` since the last report.
-    private func count(_ name: String, _ value: Int64, _ dimensions: [(String, String)]) {
-        let key = Self.key(name, dimensions)
-        let growth = reported.withLock { reported in
-            defer { reported[key] = value }
-            return value - reported[key, default: 0]
-        }
-        Counter(label: name, dimensions: dimensions).increment(by: max(0, growth))
-    }
-
-    private func set(
-        _ name: String, _ value: Int, _ dimensions: [(String, String)], _ meters: inout [String: Meter]
-    ) {
-        let meter = Meter(label: name, dimensions: dimensions)
-        meter.set(value)
-        meters[Self.key(name, dimensions)] = meter
+        return series
     }
 }

@@ -12,8 +12,12 @@ package final class PrometheusMetrics: MetricsFactory {
 
     /// One line of the text.
     private final class Cell: CounterHandler, MeterHandler, RecorderHandler, TimerHandler {
+        let name: String
+        let labels: String
         private let held = Mutex(0.0)
         var value: Double { held.withLock { $0 } }
+
+        init(name: String, labels: String) { (self.name, self.labels) = (name, labels) }
 
         func increment(by amount: Int64) { held.withLock { $0 += Double(amount) } }
         func increment(by amount: Double) { held.withLock { $0 += amount } }
@@ -39,7 +43,7 @@ package final class PrometheusMetrics: MetricsFactory {
         let labels = dimensions.map { "\($0)=\"\(Self.escaped($1))\"" }.joined(separator: ",")
         return families.withLock { families in
             if let known = families[name]?.cells[labels] { return known }
-            let made = Cell()
+            let made = Cell(name: name, labels: labels)
             families[name, default: Family(kind: kind)].cells[labels] = made
             return made
         }
@@ -65,11 +69,15 @@ package final class PrometheusMetrics: MetricsFactory {
         cell(.gauge, label + "_seconds", dimensions)
     }
 
-    // Metrics are kept for the life of the process.
-    package func destroyCounter(_ handler: any CounterHandler) {}
-    package func destroyMeter(_ handler: any MeterHandler) {}
-    package func destroyRecorder(_ handler: any RecorderHandler) {}
-    package func destroyTimer(_ handler: any TimerHandler) {}
+    package func destroyCounter(_ handler: any CounterHandler) { remove(handler) }
+    package func destroyMeter(_ handler: any MeterHandler) { remove(handler) }
+    package func destroyRecorder(_ handler: any RecorderHandler) { remove(handler) }
+    package func destroyTimer(_ handler: any TimerHandler) { remove(handler) }
+
+    private func remove(_ handler: AnyObject) {
+        guard let cell = handler as? Cell else { return }
+        families.withLock { _ = $0[cell.name]?.cells.removeValue(forKey: cell.labels) }
+    }
 
     /// All metrics as text. Within a metric, the line with the shortest label string comes first.
     package var text: String {

@@ -86,8 +86,18 @@ final class GroupContext {
         self.topology = topology
         self.readers = readers
         self.followers = followers
+        if membersChanged { forgetRemovedTargets() }
         guard membersChanged || readersChanged || silentChanged else { return }
         for pool in Array(pools.values) { pool.topologyChanged() }
+    }
+
+    /// Their attempts still count for their role, whose totals must not fall.
+    private func forgetRemovedTargets() {
+        for (old, metrics) in attempts {
+            guard let target = old.target, let role = old.role, !topology.targets.contains(target) else { continue }
+            attempts[old] = nil
+            attempts[place(nil, role), default: .init()].add(metrics)
+        }
     }
 
     /// Connections of all this loop's pools to one target.
