@@ -248,6 +248,16 @@ def sleeping(c, server):
     return ended
 
 
+def test_a_lock_on_a_catalog_is_not_taken_for_a_dead_server(failover_cluster):
+    """The health check's database has the lock, and other databases are not affected."""
+    cluster = failover_cluster
+    with cluster.connect(user="postgres", password="pw", dbname="postgres") as holder:
+        # Longer than a target may be silent. The rewrite empties the other sessions' catalog caches.
+        holder.execute("VACUUM FULL pg_proc")
+        holder.execute("BEGIN; LOCK pg_proc; SELECT pg_sleep(8); COMMIT")
+    assert "stopped responding" not in (cluster.directory / "proxy.log").read_text()
+
+
 def test_a_frozen_server_keeps_nobody_waiting(failover_cluster):
     """A partitioned host closes no connections. The proxy abandons a reader after seconds, and a writer once there is
     another."""

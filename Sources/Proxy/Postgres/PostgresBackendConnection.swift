@@ -148,7 +148,10 @@ extension PostgresBackendConnection {
 
     /// A writer's timeline is taken from the prefix of its current WAL file name, which changes at promotion. The
     /// control file only shows it after the next checkpoint, which may take minutes.
+    ///
+    /// Waiting for a lock on one database's catalog would look like a dead server. An error keeps the last answer.
     static let topologyQuestion = """
+        SET lock_timeout = '500ms'; \
         SELECT pg_catalog.pg_is_in_recovery(), CASE WHEN pg_catalog.pg_is_in_recovery() THEN \
         EXTRACT(epoch FROM pg_catalog.now() - \
         COALESCE(pg_catalog.pg_last_xact_replay_timestamp(), pg_catalog.pg_postmaster_start_time())) ELSE 0 END, \
