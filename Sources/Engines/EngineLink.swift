@@ -16,8 +16,8 @@ package struct ReplicaState: Sendable, Equatable {
     package var dead: String?
     /// In a secondary cluster: how it has diverged from the primary; nil if it has not.
     package var divergence: String?
-    /// Whether replay waits for a client's query. PostgreSQL opens no new stream until then.
-    package var awaitsQuery = false
+    /// Whether replay waits for a client's query or a configured delay. PostgreSQL opens no new stream until then.
+    package var isHeldBack = false
 
     package init(
         replayedMicroseconds: Int64?, isReceiving: Bool, position: UInt64? = nil, isAtEnd: Bool = false, dead: String?

@@ -263,6 +263,47 @@ def test_failover_when_the_writer_is_cut_off(region, capsys):
 
 
 @pytest.mark.long
+def test_failover_when_a_cut_off_writer_has_run_out_of_sessions(make_region):
+    """Its clients' commits hang and their retries fill it, so it answers the heartbeat with an error."""
+    region = make_region(layout="zones", arguments=["--no-api", "--set", "max_connections=12"])
+    region.up("--readers", 1)
+    url = wait_all(region, 2)["writer"]["url"]
+    with contextlib.ExitStack() as clients:
+        clients.callback(region.down)
+        first = clients.enter_context(contextlib.closing(region.connect()))
+        region.fault("partition-writer")
+
+        def is_replaced():
+            with contextlib.suppress(psycopg.OperationalError):
+                while True:
+                    clients.enter_context(contextlib.closing(psycopg.connect(url, connect_timeout=2)))
+            return region.cluster()["writer"]["id"] == "demo-2"
+        first.pgconn.send_query(b"CREATE TABLE hanging ()")
+        until("the reader is promoted", is_replaced, 30, context=region.describe)
+        region.heal()
+
+
+@pytest.mark.long
+def test_heartbeats_do_not_use_up_the_sessions_during_a_storage_outage(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--readers", 1)
+    wait_all(region, 2)
+    with region.connect() as connection:
+        for node in "a1", "b1", "c1":
+            region.fault("kill-node", node)
+        # Time for five heartbeats to be given up.
+        connection.execute("SELECT pg_sleep(12)")
+        [sessions] = connection.execute("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'borealis'").fetchone()
+    region.heal()
+    assert sessions <= 2
+    with psycopg.connect(wait_all(region, 2)["readers"][0]["url"], autocommit=True) as reader:
+        [healed] = reader.execute("SELECT now()").fetchone()
+        until("heartbeats resume", lambda: reader.execute("SELECT pg_last_xact_replay_timestamp() > %s", [healed]).fetchone()[0])
+    assert region.cluster()["writer"]["id"] == "demo-1"
+    region.down()
+
+
+@pytest.mark.long
 def test_slow_commits_do_not_trigger_a_failover(region):
     """Each commit outlasts the writer's commit probe, but the log advances, so another writer would do no better."""
     before = wait_all(region, 2)

@@ -137,7 +137,7 @@ package final class PostgresLink: EngineLink {
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
                 CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END,
                 EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
-                    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'))
+                    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^Recovery(Conflict|ApplyDelay)'))
             """)
         guard row.count == 6 else { throw EngineSilence("PostgreSQL did not report its replay position") }
         let dead: String? =
@@ -150,7 +150,7 @@ package final class PostgresLink: EngineLink {
         var state = ReplicaState(
             replayedMicroseconds: row[0].flatMap { Int64($0) }, isReceiving: row[1] == "streaming",
             position: row[3].flatMap(Self.position), isAtEnd: row[2] == "t", dead: dead)
-        state.awaitsQuery = row[5] == "t"
+        state.isHeldBack = row[5] == "t"
         return state
     }
 

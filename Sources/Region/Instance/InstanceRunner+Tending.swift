@@ -33,6 +33,7 @@ extension InstanceRunner {
         // Stays set until the engine has applied the settings.
         var mustTell = true
         var lastCause: EngineError.Cause?
+        var isSilent = false
         defer {
             link?.close()
             sessions.close(ifUnusedFor: .zero)
@@ -42,6 +43,10 @@ extension InstanceRunner {
             sessions.close(ifUnusedFor: .seconds(10))
             if state.withLock({ $0.tending.takeNews() }) { mustTell = true }
             do {
+                // Each heartbeat that waits for storage keeps a session, which would soon leave none for clients.
+                if isSilent, commitsHeartbeats, let stall = driver?.status(isBrief: true).waiting {
+                    throw EngineSilence(stall)
+                }
                 let open = try link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
                 link = open
                 try tellOverrides(open)
@@ -52,19 +57,17 @@ extension InstanceRunner {
                 case .reader: try tendReader(open, process, mustTell: mustTell)
                 case .mount: return
                 }
-                (mustTell, lastCause) = (false, nil)
-            } catch let error as EngineError where error.cause == .lockTimeout {
-                // A new link could wait for the same lock while it logs in, which would count as silence.
-                state.withLock { $0.tending.answered = .now }
+                (mustTell, lastCause, isSilent) = (false, nil, false)
             } catch {
                 let cause = (error as? EngineError)?.cause
                 let isNews = exchange(&lastCause, with: cause) != cause && cause != nil
-                if !(error is EngineSilence) { state.withLock { $0.tending.answered = .now } }
+                isSilent = error is EngineSilence
+                if !isSilent { state.withLock { $0.tending.answered = .now } }
                 logger.log(
                     level: isNews ? .error : isSecondary ? .info : .debug, "cannot monitor the engine",
                     metadata: ["instance": "\(role.id)", "error": "\(error)"])
-                link?.close()
-                link = nil
+                // A new link could wait for the same lock while it logs in, which would count as silence.
+                if cause != .lockTimeout { link.take()?.close() }
                 countAnsweringNodes()
             }
             var end = began + Self.beatInterval
@@ -75,6 +78,10 @@ extension InstanceRunner {
                 !isOurs(process) || state.withLock { $0.tending.hasNews }
             }
         }
+    }
+
+    private var commitsHeartbeats: Bool {
+        role.part == .writer && !isSecondary && engine.settings.replication?.hasReaders == true
     }
 
     /// An override that the engine rejects stays in its configuration, and is validated at the next start.
@@ -141,9 +148,9 @@ extension InstanceRunner {
         }
         if mustTell, let account = engine.settings.replication?.account { try link.admitReaders(account) }
         if mustTell { try link.admitTokens() }
-        guard engine.settings.replication?.hasReaders == true else {
-            // Skip the heartbeat: no reader needs it, and an idle cluster's log should not grow.
-            return state.withLock { $0.tending.answered = .now }
+        guard commitsHeartbeats else {
+            // No reader needs them, and an idle cluster's log should not grow.
+            return state.withLock { ($0.tending.answered, $0.tending.answering) = (.now, nil) }
         }
         // Everything durable now reached the volume before the heartbeat enters the stream.
         let flushed = try flushed(link)
@@ -239,13 +246,13 @@ extension InstanceRunner {
         let now = ContinuousClock.now
         let source = engine.settings.replication?.source
         let deafSince = state.withLock { state -> ContinuousClock.Instant? in
-            if source != state.tending.following.source || found.awaitsQuery { state.tending.following = (source, now) }
+            if source != state.tending.following.source || found.isHeldBack { state.tending.following = (source, now) }
             if found.isReceiving {
                 state.tending.deafSince = nil
             } else if state.tending.deafSince == nil {
                 state.tending.deafSince = now
             }
-            // However long a failover or a conflict with a query took, the reader gets time to connect to the new writer.
+            // However long a failover took or replay was held back, the reader gets time to connect to the writer.
             return state.tending.deafSince.map { max($0, state.tending.following.since) }
         }
         var reason = found.dead ?? (driver?.isOvergrown == true ? "its changed pages fill the disk" : nil)
@@ -421,9 +428,10 @@ extension InstanceRunner {
     }
 
     func watchFacts(_ state: State) -> WatchFacts {
-        let silent = state.phase == .available ? state.tending.answered.map { $0.duration(to: .now) } : nil
-        let isSilent = silent.map { $0 > Self.beatInterval * 2 } ?? false
         let isWriter = role.part == .writer
+        let alive = isWriter && !isSecondary ? state.tending.couldCommit : state.tending.answered
+        let silent = state.phase == .available ? alive.map { $0.duration(to: .now) } : nil
+        let isSilent = silent.map { $0 > Self.beatInterval * 2 } ?? false
         let facts = isWriter && silent != nil ? state.driver?.status(isBrief: true) : nil
         let answeringFor = state.tending.answering.map { $0.since.duration(to: .now) }
         let deafSince = state.phase == .available ? state.tending.deafSince : nil

@@ -55,6 +55,13 @@ struct Tending {
     /// Another writer has had the volume, or may have, and this one is waiting for a verdict.
     var isFenced = false
 
+    /// Writer: when it last seemed able to commit. An error, such as "too many clients", shows that only while enough
+    /// storage nodes respond: it may be the result of commits that hang.
+    var couldCommit: ContinuousClock.Instant? {
+        guard let answering, answering.nodes < Membership.writeQuorum else { return answered }
+        return answered.map { min($0, answering.since) }
+    }
+
     mutating func takeNews() -> Bool {
         defer { hasNews = false }
         return hasNews
