@@ -215,6 +215,17 @@ def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
         reader.find(commandText="last words")
 
 
+@pytest.mark.long
+def test_alter_system_keeps_its_libraries_but_does_not_divert_the_stream(api, postgres, key):
+    for setting in "shared_preload_libraries = auto_explain, pg_stat_statements", "log_destination = syslog":
+        ask(api, postgres, f"ALTER SYSTEM SET {setting}")
+    with streaming(api, postgres, key) as reader:
+        assert ask(api, postgres, "SHOW shared_preload_libraries") == "auto_explain,pg_stat_statements,pgaudit"
+        reader.find(commandText="SHOW shared_preload_libraries")
+        ask(api, postgres, "ALTER SYSTEM RESET ALL")
+
+
+@pytest.mark.long
 def test_mariadb(api, maria, key):
     with streaming(api, maria, key) as reader:
         ask(api, maria, "CREATE USER watched IDENTIFIED BY 'a-secret'")

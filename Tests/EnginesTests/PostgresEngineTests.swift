@@ -30,7 +30,14 @@ import Testing
         for file in files { try Data().write(to: URL(fileURLWithPath: "\(path)/pgdata/\(file)")) }
         let programs = [
             "pg_controldata": Self.control.replacing("STATE", with: state),
-            "postgres": "#!/bin/sh\ncase $* in *' -C '*) echo \(asked) ;; *) echo \"$@\" ;; esac",
+            "postgres": """
+            #!/bin/sh
+            case $* in
+                *' -C shared_preload_libraries') echo '\(more["shared_preload_libraries"] ?? "")' ;;
+                *' -C max_prepared_transactions') echo \(asked) ;;
+                *) echo "$@" ;;
+            esac
+            """,
         ]
         for (name, text) in programs {
             try text.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)

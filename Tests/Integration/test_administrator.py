@@ -256,11 +256,13 @@ def archive():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("way", ["option", "statement"])
+@pytest.mark.parametrize("way", ["option", "option and reset", "statement"])
 def test_a_clone_leaves_the_archive_to_its_source(make_region, archive, way):
     settings = {"archive_mode": "on", "archive_command": f"test ! -f {archive}/%f && cp %p {archive}/%f"}
+    if way == "option and reset":
+        settings["borealis.reset_alter_system"] = "on"
     region = make_region(arguments=["--no-api"])
-    region.up(*(f"--set={name}={value}" for name, value in settings.items() if way == "option"))
+    region.up(*(f"--set={name}={value}" for name, value in settings.items() if way != "statement"))
     if way == "statement":
         with region.connect() as connection:
             for name, value in settings.items():

@@ -11,23 +11,18 @@ internal import Foundation
 /// user. Any client can log a message (`RAISE LOG`), but a line that gives its origin always follows, so no message is
 /// trusted until the next line arrives. <https://github.com/pgaudit/pgaudit/blob/REL_15_STABLE/README.md#format>
 struct PostgresActivity: ActivityReader {
-    /// Given on the command line, which `ALTER SYSTEM` cannot override.
-    static func settings(libraries: String?) -> [String: String] {
-        // If the list has a syntax error, such as a comma at its end, the server starts without any library.
-        let names = (libraries ?? "").split { $0 == "," || $0 == "\"" }
-            .map { $0.trimmingCharacters(in: .whitespacesAndNewlines) }.filter { !$0.isEmpty }
-        return [
-            "shared_preload_libraries": (names + ["pgaudit"]).joined(separator: ","),
-            "pgaudit.log": "all", "pgaudit.log_level": "log", "pgaudit.log_parameter": "on",
-            // With row counts, a statement is logged when it ends. One that is read in part and rolled back never does.
-            "pgaudit.log_rows": "off",
-            "pgaudit.log_relation": "on", "pgaudit.log_catalog": "on", "pgaudit.log_statement": "on",
-            "pgaudit.log_statement_once": "off",
-            "log_connections": "on", "log_disconnections": "on", "log_min_messages": "warning",
-            "log_min_error_statement": "error", "log_error_verbosity": "default", "log_timezone": "UTC",
-            "lc_messages": "C", "log_line_prefix": "\u{1F}%c\u{1F}%p\u{1F}%e\u{1F}%a\u{1F}%m [%p] ",
-        ]
-    }
+    /// Given on the command line, which `ALTER SYSTEM` cannot override. `PostgresStartScript` loads pgaudit.
+    static let settings = [
+        "pgaudit.log": "all", "pgaudit.log_level": "log", "pgaudit.log_parameter": "on",
+        // With row counts, a statement is logged when it ends. One that is read in part and rolled back never does.
+        "pgaudit.log_rows": "off",
+        "pgaudit.log_relation": "on", "pgaudit.log_catalog": "on", "pgaudit.log_statement": "on",
+        "pgaudit.log_statement_once": "off",
+        "log_connections": "on", "log_disconnections": "on", "log_min_messages": "warning",
+        "log_min_error_statement": "error", "log_error_verbosity": "default", "log_timezone": "UTC",
+        "lc_messages": "C", "log_line_prefix": "\u{1F}%c\u{1F}%p\u{1F}%e\u{1F}%a\u{1F}%m [%p] ",
+        "log_destination": "stderr",
+    ]
 
     private struct Session {
         var host: String?

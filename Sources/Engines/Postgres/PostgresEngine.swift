@@ -255,8 +255,7 @@ package struct PostgresEngine: EngineAdapter {
     package func launch(_ mount: EngineMount) -> Launch {
         for name in ["initial-password", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
         guard let activity else { return server(mount) }
-        var launch = server(
-            mount, more: PostgresActivity.settings(libraries: settings.overrides["shared_preload_libraries"]))
+        var launch = server(mount, isAudited: true)
         launch.outputFile = activity.path
         return launch
     }
@@ -270,8 +269,8 @@ package struct PostgresEngine: EngineAdapter {
     /// - Parameters:
     ///   - statements: a file for a server without a network to run in `template0`, the database that is least likely
     ///     to have been dropped; it must change only shared catalogs. Empty for a normal server.
-    ///   - more: settings that nothing in the running server can override
-    private func server(_ mount: EngineMount, statements: String = "", more: [String: String] = [:]) -> Launch {
+    ///   - isAudited: whether it records its activity
+    private func server(_ mount: EngineMount, statements: String = "", isAudited: Bool = false) -> Launch {
         let files = ["config_file": "postgresql.conf", "hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"]
         // ALTER SYSTEM is stored in the volume and affects all instances. If it changed these, no instance could be
         // reached to undo it.
@@ -282,15 +281,16 @@ package struct PostgresEngine: EngineAdapter {
         // io_uring would bypass the shim. I/O workers would hide scans from it, and send it no hints of what comes next.
         if isAtLeast(18) { own["io_method"] = "sync" }
         if settings.isPassive == true { own.merge(EngineKind.postgres.passiveSettings) { $1 } }
+        if isAudited { own.merge(PostgresActivity.settings) { $1 } }
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }
             .merging(own) { $1 }
-            .merging(more) { $1 }
         let data = "\(mount.root)/\(dataDirectory)"
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         let isCopy = !statements.isEmpty || settings.isPassive == true
         let standing = isCopy ? "copy" : settings.replication?.isPrimary != nil ? "global" : ""
         var arguments = [
-            "-c", PostgresStartScript.text, data, settings.binaries, limits.joined(separator: " "), statements,
+            "-c", PostgresStartScript.text(isAudited: isAudited), data, settings.binaries,
+            limits.joined(separator: " "), statements,
             configuration.resetsAlterSystem ? "reset" : "", standing, "-D", data,
         ]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }

@@ -11,8 +11,11 @@ enum PostgresStartScript {
     /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
     static let awaitsCheckpoint: Int32 = 75
 
-    static let text = [readControlFile, dropLeftovers, chooseRecovery, chooseLimits, pinRecovery, start]
-        .joined(separator: "\n")
+    /// - Parameter isAudited: whether to load pgaudit
+    static func text(isAudited: Bool) -> String {
+        let steps = [readControlFile, dropLeftovers, resetSettings, chooseRecovery, chooseLimits, pinRecovery]
+        return (steps + (isAudited ? [loadAuditing] : []) + [start]).joined(separator: "\n")
+    }
 
     /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
     /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
@@ -36,7 +39,15 @@ enum PostgresStartScript {
     private static let dropLeftovers = """
         [ -h "$0/postmaster.opts" ] || { rm -f "$0/postmaster.opts"; ln -s /dev/null "$0/postmaster.opts"; }
         if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
-        [ -z "$reset" ] || [ ! -s "$altered" ] || mv "$altered" "$altered.old"
+        """
+
+    /// Archiving stays off if it was turned off, because the archive may be another cluster's: see `adoption`.
+    private static let resetSettings = """
+        kept="^archive_mode = '?off'?$"
+        if [ -n "$reset" ] && grep -Evqs "$kept" "$altered"; then
+            mv "$altered" "$altered.old"
+            ! grep -Eq "$kept" "$altered.old" || echo 'archive_mode = off' >"$altered"
+        fi
         """
 
     /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
@@ -94,6 +105,14 @@ enum PostgresStartScript {
             [ -e "$0/standby.signal" ] && restore= || restore=false
             set -- "$@" -c restore_command=$restore -c archive_cleanup_command= -c recovery_end_command=
         fi
+        """
+
+    /// Adds pgaudit to the configured libraries. The list is rewritten, because after a syntax error, such as a comma at
+    /// its end, the server starts without any library.
+    private static let loadAuditing = """
+        libraries=$("$postgres" "$@" -C shared_preload_libraries | tr '",' '\\n\\n' |
+            sed -E 's/^[[:space:]]+|[[:space:]]+$//g; /^$/d' | tr '\\n' ,)
+        set -- "$@" -c "shared_preload_libraries=${libraries}pgaudit"
         """
 
     /// In single-user mode, the settings may name a synchronous standby, but none exists.
