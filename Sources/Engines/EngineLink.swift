@@ -16,7 +16,8 @@ package struct ReplicaState: Sendable, Equatable {
     package var dead: String?
     /// In a secondary cluster: how it has diverged from the primary; nil if it has not.
     package var divergence: String?
-    /// Whether replay waits for a client's query or a configured delay. PostgreSQL opens no new stream until then.
+    /// Whether the replica cannot open a stream for a reason that passes by itself: its replay waits for a client's
+    /// query or a configured delay, or its source has no connection to spare.
     package var isHeldBack = false
 
     package init(

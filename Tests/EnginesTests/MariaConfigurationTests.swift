@@ -18,6 +18,7 @@ import Testing
         "skip_rpl_semi_sync_slave_enabled=0", "skip_grant=1", "plugin_innodb_force_recovery=6",
         "innodb_buffer_pool_filename=ibdata1", "aria_group_commit=soft", "basedir=/tmp",
         "rocksdb_flush_log_at_trx_commit=0", "loose_rocksdb_wal_dir=/tmp", "secure_timestamp=YES", "server_id=1000002",
+        "thread_handling=pool-of-threads", "rpl_semi_sync_master_enabled=1", "strict_password_validation=ON",
     ])
     func `settings that durability or the instance depends on cannot be overridden`(text: String) {
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }

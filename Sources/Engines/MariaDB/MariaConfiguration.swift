@@ -64,6 +64,9 @@ package struct MariaConfiguration: Sendable {
         Setting(
             name: "symbolic_links", value: "0",
             reason: "DATA DIRECTORY would put a table outside the volume, where nothing is replicated"),
+        Setting(
+            name: "strict_password_validation", value: "0",
+            reason: "the region sets its passwords as hashes, which a validation plugin would then refuse"),
     ]
 
     private static let mysqlPinned = [
@@ -271,8 +274,8 @@ package struct MariaConfiguration: Sendable {
             + (isReplica ? Self.replicaSettings : [])
     }
 
-    /// Values of pinned settings that are no weaker than the pinned ones. They are accepted so that a copied my.cnf
-    /// works.
+    /// The only values of some settings: the default or pinned one, and any that is no weaker. They are accepted so
+    /// that a copied my.cnf works.
     private static let harmless: [String: Set<String>] = [
         "innodb_use_native_aio": ["0", "off", "false"],
         "innodb_flush_method": ["fsync", "o_direct", "o_dsync"],
@@ -282,14 +285,18 @@ package struct MariaConfiguration: Sendable {
         "innodb_dedicated_server": ["0", "off"], "myisam_use_mmap": ["0", "off"], "bind_address": ["127.0.0.1"],
         "innodb_flush_log_at_trx_commit": ["1", "3"], "sync_binlog": ["1"],
         "rocksdb_flush_log_at_trx_commit": ["1"], "rocksdb_write_disable_wal": ["0", "off"],
+        "strict_password_validation": ["0", "off"], "rpl_semi_sync_master_enabled": ["0", "off"],
+        "thread_handling": ["one-thread-per-connection"],
     ]
 
-    /// Why a pinned setting may have no other value, where the reasons above do not say it.
+    /// Why such a setting may have no other value, where the reasons above do not say it.
     private static let warnings: [String: String] = [
         "innodb_flush_log_at_trx_commit":
             "a commit would be acknowledged before a write quorum has it (with the binlog, 2 is used unless you set 3)",
         "sync_binlog": "a commit would be acknowledged before a write quorum has it",
         "innodb_flush_method": "a method without syncs acknowledges commits before a write quorum has them",
+        "rpl_semi_sync_master_enabled": "commits are on four disks already, and a start would wait for a replica",
+        "thread_handling": "the heartbeat would queue behind clients' queries, and cause a failover",
     ]
 
     /// Why a setting may not be changed.

@@ -141,6 +141,7 @@ final class MariaLink: EngineLink {
         let (beat, start, resets) = try heartbeat()
         var state = ReplicaState(
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
+        state.isHeldBack = now?.isSourceFull == true
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start ?? "") } ?? problemOfRecovery()
             if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }

@@ -13,6 +13,8 @@ package struct MariaProgress {
     package var isReceiving: Bool { row["Slave_IO_Running"] == "Yes" }
     /// Whether the I/O thread is connecting. It retries automatically.
     package var isTrying: Bool { ["Connecting", "Preparing"].contains(row["Slave_IO_Running"]) }
+    /// Whether the source has no connection to spare (ER_CON_COUNT_ERROR).
+    var isSourceFull: Bool { isTrying && row["Last_IO_Errno"] == "1040" }
     package var isApplying: Bool { row["Slave_SQL_Running"] == "Yes" }
     /// The newest transactions that have been fully received.
     var received: GTIDPosition { GTIDPosition(row["Gtid_IO_Pos"] ?? "") }

@@ -252,7 +252,7 @@ extension InstanceRunner {
             } else if state.tending.deafSince == nil {
                 state.tending.deafSince = now
             }
-            // However long a failover took or replay was held back, the reader gets time to connect to the writer.
+            // However long a failover took or the reader was held back, it gets time to connect to the writer.
             return state.tending.deafSince.map { max($0, state.tending.following.since) }
         }
         var reason = found.dead ?? (driver?.isOvergrown == true ? "its changed pages fill the disk" : nil)

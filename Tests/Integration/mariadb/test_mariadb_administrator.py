@@ -195,3 +195,42 @@ def test_a_reader_in_a_long_transaction_is_remounted_after_a_failover(make_maria
     region.wait("both readers have new engines", lambda status: sum(
         each.get("pid") not in pids for each in status["clusters"][0]["readers"]) == 2, 40)
     region.down()
+
+
+@pytest.mark.long
+def test_a_password_policy_spares_the_regions_own_accounts(make_maria):
+    region = make_maria(arguments=["--no-api", "--set", "plugin_load_add=simple_password_check"])
+    region.up("--readers", 1)
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE shop")
+        with pytest.raises(ServerError, match="policy"):
+            connection.execute("CREATE USER weak IDENTIFIED BY 'weak'")
+    assert is_replicated(region, "first")
+    region.command("clone", "spare", "--timeout", 60)
+    region.down()
+
+
+@pytest.mark.long
+def test_a_reader_outlasts_a_writer_without_spare_connections(make_maria):
+    """A fresh mount would need one too."""
+    region = make_maria(arguments=["--no-api", "--set", "max_connections=10"])
+    region.up("--readers", 1)
+    before, url = reader(region), region.url
+    with contextlib.ExitStack() as clients, Connection(before["url"]) as reading:
+        first = clients.enter_context(region.connect())
+        first.execute("CREATE DATABASE shop")
+
+        def has_taken_the_readers_place():
+            for dump, in first.execute("SELECT id FROM information_schema.processlist WHERE user = 'rdsrepladmin'"):
+                with contextlib.suppress(ServerError):
+                    first.execute(f"KILL {dump}")
+            with contextlib.suppress(ServerError, Lost):
+                while True:
+                    clients.enter_context(Connection(url))
+            return "1040" in reading.execute("SHOW SLAVE STATUS")[0]
+        until("the reader is refused", has_taken_the_readers_place, 30)
+        # Longer than a reader may be without a stream.
+        reading.execute("SELECT SLEEP(14)")
+    assert is_replicated(region, "first")
+    assert reader(region)["pid"] == before["pid"]
+    region.down()
