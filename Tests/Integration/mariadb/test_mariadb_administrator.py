@@ -2,6 +2,7 @@
 """The MariaDB administrator's settings and actions do not interfere with the instance's sessions or its readers."""
 
 import contextlib
+import time
 
 import pytest
 
@@ -219,18 +220,21 @@ def test_a_reader_outlasts_a_writer_without_spare_connections(make_maria):
     with contextlib.ExitStack() as clients, Connection(before["url"]) as reading:
         first = clients.enter_context(region.connect())
         first.execute("CREATE DATABASE shop")
+        streamed = time.monotonic()
 
-        def has_taken_the_readers_place():
-            for dump, in first.execute("SELECT id FROM information_schema.processlist WHERE user = 'rdsrepladmin'"):
+        def has_long_been_refused():
+            """Also takes the places that the region's own probes give up."""
+            nonlocal streamed
+            for dump, in first.execute("SELECT id FROM information_schema.processlist WHERE command = 'Binlog Dump'"):
+                streamed = time.monotonic()
                 with contextlib.suppress(ServerError):
                     first.execute(f"KILL {dump}")
             with contextlib.suppress(ServerError, Lost):
                 while True:
                     clients.enter_context(Connection(url))
-            return "1040" in reading.execute("SHOW SLAVE STATUS")[0]
-        until("the reader is refused", has_taken_the_readers_place, 30)
-        # Longer than a reader may be without a stream.
-        reading.execute("SELECT SLEEP(14)")
+            return time.monotonic() - streamed > 15
+        until("the reader has had no stream for longer than is allowed otherwise", has_long_been_refused, 60)
+        assert "1040" in reading.execute("SHOW SLAVE STATUS")[0]
     assert is_replicated(region, "first")
     assert reader(region)["pid"] == before["pid"]
     region.down()
