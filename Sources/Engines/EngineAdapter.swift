@@ -19,9 +19,10 @@ package struct EngineMount: Sendable {
 package enum EngineReadiness: Sendable, Equatable {
     /// Connections are accepted.
     case ready
-    /// The engine responds, but is recovering, starting or stopping.
+    /// The engine responds, but is recovering or starting, or logins wait for a lock.
     case notYet(String)
-    /// The engine does not respond.
+    case stopping
+    /// The engine does not respond at all.
     case silent(String)
 }
 

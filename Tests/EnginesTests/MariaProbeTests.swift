@@ -20,7 +20,7 @@ import Testing
             }
         } connect: { path in
             let found = MariaProbe.knock(socket: path, user: "u", password: "p", timeoutMilliseconds: 10_000)
-            #expect(found == (switches ? .ready : .silent("no answer to the login")))
+            #expect(found == (switches ? .ready : .notYet("no answer to the login")))
         }
     }
 
@@ -28,7 +28,7 @@ import Testing
         func judge(_ code: UInt16) -> EngineReadiness {
             MariaProbe.judge(MySQLServerError(code: code, state: "HY000", message: ""))
         }
-        #expect(judge(1053) == .notYet("the engine is shutting down"))
+        #expect(judge(1053) == .stopping)
         // Too many connections.
         #expect(judge(1040) == .ready)
     }

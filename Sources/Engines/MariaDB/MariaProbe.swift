@@ -22,7 +22,7 @@ package enum MariaProbe {
         guard let greeting = try? MySQLHandshake(reading: first) else { return .silent("invalid MariaDB greeting") }
         let response = MariaConnection.response(to: greeting, user: user, password: password)
         guard let verdict = connection.logIn(response, revealing: password) else {
-            return .silent("no answer to the login")
+            return .notYet("no answer to the login")
         }
         if let error = try? MySQLServerError(reading: verdict) { return judge(error) }
         connection.leave()
@@ -32,6 +32,6 @@ package enum MariaProbe {
     /// Any error but "shutdown in progress" means that the server is up, such as a changed password or too many
     /// connections.
     package static func judge(_ error: MySQLServerError) -> EngineReadiness {
-        error.code == 1053 ? .notYet("the engine is shutting down") : .ready
+        error.code == 1053 ? .stopping : .ready
     }
 }

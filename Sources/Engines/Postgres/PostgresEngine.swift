@@ -329,6 +329,7 @@ package struct PostgresEngine: EngineAdapter {
         // The eighth line: src/include/utils/pidfile.h, LOCK_FILE_LINE_PM_STATUS.
         let lines = file.split(separator: "\n", omittingEmptySubsequences: false)
         let said = lines.count > 7 ? lines[7].trimmingCharacters(in: .whitespaces) : "starting"
+        guard said != "stopping" else { return .stopping }
         guard said == "ready" else { return .notYet("the engine is \(said.isEmpty ? "starting" : said)") }
         return PostgresProbe.knock(
             socket: socket, user: settings.superuser, majorVersion: settings.majorVersion,

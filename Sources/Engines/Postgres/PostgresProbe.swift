@@ -7,9 +7,11 @@ internal import PostgresWire
 
 /// Probes a PostgreSQL server as pg_isready does: sends a startup packet and inspects the first reply.
 ///
-/// Format: postgresql.org/docs/15/protocol-message-formats.html (StartupMessage, ErrorResponse).
+/// That reply can wait for a client's lock on a catalog. The refusal of TLS cannot, so it is asked for first.
+///
+/// Format: postgresql.org/docs/15/protocol-message-formats.html (SSLRequest, StartupMessage, ErrorResponse).
 package enum PostgresProbe {
-    /// Blocks for at most the timeout.
+    /// The timeout applies to each reply.
     package static func knock(socket path: String, user: String, majorVersion: Int?, timeoutMilliseconds: Int)
         -> EngineReadiness
     {
@@ -17,10 +19,14 @@ package enum PostgresProbe {
             return .silent(Errno.text(errno))
         }
         let stream = BlockingStream(owning: fd)
-        var answer = ByteBuffer()
+        var (request, answer) = (ByteBuffer(), ByteBuffer())
+        StartupPacket.writeSSLRequest(to: &request)
+        guard stream.write(request), stream.read(into: &answer) else { return .silent("no greeting") }
+        guard answer.readableBytesView.first == UInt8(ascii: "N") else { return judge(answer) }
+        answer.clear()
         guard stream.write(PostgresLink.startupMessage(user: user, majorVersion: majorVersion)),
             stream.read(into: &answer)
-        else { return .silent("no answer to the startup packet") }
+        else { return .notYet("no answer to the login") }
         return judge(answer)
     }
 

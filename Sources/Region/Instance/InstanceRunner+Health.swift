@@ -10,6 +10,12 @@ internal import VolumeDriver
 
 /// Watching the driver and the engine, and ending the engine if either cannot go on.
 extension InstanceRunner {
+    private static let probeMilliseconds = 5000
+    /// An engine that has served is killed after this many probes in a row have timed out.
+    private static let silentProbesMax = 6
+    /// How long a shutdown may take that somebody else has begun.
+    private static let foreignShutdownLimit: Duration = .seconds(60)
+
     func watch(_ driver: VolumeDriver) {
         startThread("driver") { [self] in
             let reason = driver.waitUntilFailed()
@@ -28,11 +34,16 @@ extension InstanceRunner {
 
     func watchHealth(of process: ChildProcess, on attachment: Attachment) {
         var hasShim = false
+        var silentProbes = 0
         while process.poll() == nil {
             endIfStuck(process)
             if endIfUnreachable(process) { return }
             for log in EngineLog.allCases { LogFile.rotate(log.path(in: engine.settings.directory)) }
-            switch engine.readiness(root: attachment.root, timeoutMilliseconds: 5000) {
+            let began = ContinuousClock.now
+            let readiness = engine.readiness(root: attachment.root, timeoutMilliseconds: Self.probeMilliseconds)
+            silentProbes = isHung(process, readiness, since: began) ? silentProbes + 1 : 0
+            if silentProbes == Self.silentProbesMax { return endHung(process) }
+            switch readiness {
             case .ready:
                 guard hasShim || !ignoresShim(process, ring: attachment.ringPath) else { return abandonWithoutShim() }
                 hasShim = true
@@ -45,6 +56,9 @@ extension InstanceRunner {
                     replaceProvisionalMount(of: process)
                 }
                 watchDurability(of: process)
+            case .stopping:
+                if isServing(process) { return completeShutdown(of: process) }
+                usleep(5_000)
             case .notYet(let text), .silent(let text):
                 state.withLock { state in
                     guard state.process === process else { return }
@@ -54,6 +68,34 @@ extension InstanceRunner {
                 usleep(5_000)
             }
         }
+    }
+
+    /// Whether the engine is supposed to accept connections.
+    private func isServing(_ process: ChildProcess) -> Bool {
+        isOurs(process) && state.withLock { !$0.dropsCache && !$0.tending.isRestarting }
+    }
+
+    /// Only a timeout counts: a probe that fails at once may be this process's fault, such as a lack of descriptors.
+    /// Nor would a restart help while storage stalls.
+    private func isHung(_ process: ChildProcess, _ found: EngineReadiness, since: ContinuousClock.Instant) -> Bool {
+        guard case .silent = found, since.duration(to: .now) > .milliseconds(Self.probeMilliseconds / 2) else {
+            return false
+        }
+        return isServing(process) && storageStall == nil
+    }
+
+    /// Heartbeats do not notice this, because they use a session that is already open. The exit counts as a loss.
+    private func endHung(_ process: ChildProcess) {
+        logger.warning("the engine accepts no connections: killing it", metadata: ["instance": "\(role.id)"])
+        process.signal(SIGKILL)
+    }
+
+    /// After a plain `kill`, PostgreSQL refuses new sessions but waits for the open ones to end, and ours never does.
+    private func completeShutdown(of process: ChildProcess) {
+        logger.warning("somebody has told the engine to shut down", metadata: ["instance": "\(role.id)"])
+        beginShutdown(of: process)
+        waitUntil(timeout: Self.foreignShutdownLimit) { process.poll() != nil }
+        if process.poll() == nil { endHung(process) }
     }
 
     /// The loader preloads nothing into a program that is linked statically or has file capabilities (ld.so(8)).
@@ -86,11 +128,8 @@ extension InstanceRunner {
     /// Shuts a serving engine down if one of its sockets was deleted, because it creates them only at its start.
     /// Returns whether it did.
     private func endIfUnreachable(_ process: ChildProcess) -> Bool {
-        let isServing = state.withLock { state in
-            // An engine that is shutting down removes its socket itself.
-            state.process === process && state.phase == .available && !state.dropsCache && !state.tending.isRestarting
-        }
-        guard isServing, let path = engine.missingSocket else { return false }
+        // An engine that is shutting down removes its socket itself.
+        guard isServing(process), let path = engine.missingSocket else { return false }
         logger.warning(
             "a socket is gone: restarting the engine", metadata: ["instance": "\(role.id)", "path": "\(path)"])
         beginShutdown(of: process)

@@ -44,15 +44,14 @@ extension InstanceRunner {
             if state.withLock({ $0.tending.takeNews() }) { mustTell = true }
             do {
                 // Each heartbeat that waits for storage keeps a session, which would soon leave none for clients.
-                if isSilent, commitsHeartbeats, let stall = driver?.status(isBrief: true).waiting {
+                if isSilent, commitsHeartbeats, let stall = storageStall {
                     throw EngineSilence(stall)
                 }
                 let open = try link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
                 link = open
                 try tellOverrides(open)
                 switch role.part {
-                // A secondary is not remounted when its replication stops, so replication is restarted here.
-                case .writer where isSecondary: try tendReader(open, process, mustTell: true)
+                case .writer where isSecondary: try tendSecondary(open, process)
                 case .writer: try tendWriter(open, mustTell: mustTell)
                 case .reader: try tendReader(open, process, mustTell: mustTell)
                 case .mount: return
@@ -79,6 +78,9 @@ extension InstanceRunner {
             }
         }
     }
+
+    /// Why commits wait for storage; nil if they do not.
+    var storageStall: String? { driver?.status(isBrief: true).waiting }
 
     private var commitsHeartbeats: Bool {
         role.part == .writer && !isSecondary && engine.settings.replication?.hasReaders == true
@@ -142,7 +144,7 @@ extension InstanceRunner {
             while try !lead(link) {
                 guard !state.withLock({ $0.isStopping || $0.tending.isRestarting }) else { return }
                 // Replaying the remaining log does not count as being unresponsive.
-                state.withLock { $0.tending.answered = .now }
+                state.withLock { ($0.tending.answered, $0.tending.answering) = (.now, nil) }
             }
             state.withLock { $0.tending.position = nil }
         }
@@ -172,6 +174,15 @@ extension InstanceRunner {
     }
 
     // MARK: - Reader
+
+    /// The writer of a secondary cluster, which replicates like a reader.
+    private func tendSecondary(_ link: any EngineLink, _ process: ChildProcess) throws {
+        // It is not remounted when its replication stops, so replication is restarted here.
+        try tendReader(link, process, mustTell: true)
+        // It commits no heartbeat, and goes on answering while it is cut off from storage.
+        if storageStall != nil { return countAnsweringNodes() }
+        state.withLock { $0.tending.answering = nil }
+    }
 
     private func tendReader(_ link: any EngineLink, _ process: ChildProcess, mustTell: Bool) throws {
         if mustTell, let replication = engine.settings.replication { try link.follow(replication) }
@@ -429,7 +440,7 @@ extension InstanceRunner {
 
     func watchFacts(_ state: State) -> WatchFacts {
         let isWriter = role.part == .writer
-        let alive = isWriter && !isSecondary ? state.tending.couldCommit : state.tending.answered
+        let alive = isWriter ? state.tending.couldCommit : state.tending.answered
         let silent = state.phase == .available ? alive.map { $0.duration(to: .now) } : nil
         let isSilent = silent.map { $0 > Self.beatInterval * 2 } ?? false
         let facts = isWriter && silent != nil ? state.driver?.status(isBrief: true) : nil

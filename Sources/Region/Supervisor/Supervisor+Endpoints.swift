@@ -68,7 +68,9 @@ extension Supervisor {
         -> Bool
     {
         guard member.id == cluster.writer else {
-            return serves(member.id, as: .reader) && !isCutOff(member.id, from: cluster.writer)
+            let silent = heard(of: member.id)?.status.watch.silentMilliseconds ?? 0
+            return serves(member.id, as: .reader) && silent <= FailoverPolicy.silenceLimitMilliseconds
+                && !isCutOff(member.id, from: cluster.writer)
                 && !retired.withLock { $0.contains(member.id) }
         }
         // No failover will come if all instances are on the unreachable machine, which others may still reach.

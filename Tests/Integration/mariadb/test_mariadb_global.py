@@ -360,3 +360,19 @@ def test_three_regions_hand_over_in_a_circle(make_maria, regions):
     with three.connect(THIRD) as connection:
         committer.check(connection)
     assert volumes(three) == before, "nobody is filled anew"
+
+
+@pytest.mark.long
+def test_a_secondarys_writer_that_is_cut_off_from_storage_is_replaced(make_maria):
+    regions = Regions(make_maria, MariaCommitter, first_range=9)
+    regions.introduce()
+    regions.spread("aurora-mysql")
+    regions.add_instance(AWAY, 2, "aurora-mysql")
+    away, before = regions.by_name[AWAY], regions.status(AWAY)["writer"]["id"]
+    away.fault("partition-writer")
+    with regions.connect(HOME) as connection:
+        connection.execute("CREATE DATABASE later")
+    until("the reader is promoted", lambda: regions.status(AWAY)["writer"]["id"] != before, 40, context=regions.context)
+    away.heal()
+    with regions.connect(AWAY) as connection:
+        until("the change arrives", lambda: connection.execute("SHOW DATABASES LIKE 'later'"), 30)

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Engines that have not exited, but no longer serve new clients."""
+
+import contextlib
+import signal
+
+import psycopg
+import pytest
+
+from harness.cluster import wait_all
+from harness.region import kill, until
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture
+def start(make_region):
+    with contextlib.ExitStack() as stack:
+        def start(readers):
+            region = make_region(arguments=["--no-api"])
+            region.up("--readers", readers)
+            stack.callback(region.down)
+            return region, wait_all(region, 1 + readers)
+        yield start
+
+
+@pytest.mark.parametrize("readers", [0, 1])
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGSTOP], ids=["terminated", "stopped"])
+def test_a_postmaster_that_accepts_no_connections_is_replaced(start, number, readers):
+    region, before = start(readers)
+    with contextlib.closing(region.connect()) as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        kill(before["writer"]["pid"], number)
+        region.wait_engine(other_than=before["writer"]["pid"])
+    with region.connect() as connection:
+        assert connection.execute("TABLE kept").fetchall() == [(1,)]
+
+
+def test_logins_that_wait_for_a_lock_do_not_restart_the_engine(start):
+    region, before = start(0)
+    with region.connect() as connection:
+        # Longer than an engine may be without a greeting.
+        connection.execute("BEGIN; LOCK pg_authid; SELECT pg_sleep(45); COMMIT")
+    assert region.writer_pid() == before["writer"]["pid"]
+
+
+def test_a_frozen_reader_gets_no_clients(start):
+    region, before = start(2)
+    [url] = [endpoint["url"] for endpoint in before["endpoints"] if endpoint["kind"] == "reader"]
+    frozen = before["readers"][0]
+    with psycopg.connect(frozen["url"]) as connection:
+        sessions = connection.execute("SELECT pid FROM pg_stat_activity WHERE application_name = 'borealis'").fetchall()
+    pids = [frozen["pid"], *(pid for pid, in sessions)]
+
+    def all_connect():
+        # They stay open, so the frozen reader would have the fewest.
+        with contextlib.suppress(psycopg.OperationalError), contextlib.ExitStack() as pool:
+            return [pool.enter_context(psycopg.connect(url, connect_timeout=2)) for _ in range(10)]
+    try:
+        for pid in pids:
+            kill(pid, signal.SIGSTOP)
+        until("the other reader gets all clients", all_connect, 20)
+    finally:
+        for pid in pids:
+            kill(pid, signal.SIGCONT)
