@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The shell script that starts every PostgreSQL server. It makes the decisions that depend on the volume's files, which
-/// can only be read through the shim.
+/// The shell script that starts every PostgreSQL server. It makes the decisions that depend on the volume's files,
+/// which can only be read through the shim.
 ///
 /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
 /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` is `global` if the server may have been a
@@ -86,7 +86,8 @@ enum PostgresStartScript {
             if [ -e "$0/standby.signal" ]; then
                 set -- "$@" -c "$name=$((last > asked ? last : asked))"
             elif [ $fact = max_prepared_xacts ] && [ $last -gt 0 ]; then
-                { printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$' && [ -z "$(ls "$0/pg_twophase")" ]; } ||
+                { printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$' &&
+                    [ -z "$(ls "$0/pg_twophase")" ]; } ||
                     [ "$("$postgres" "$@" -C $name || echo 0)" -ge $last ] || set -- "$@" -c "$name=$last"
             elif [ $fact = max_wal_senders ] && grep -iqs $name "$altered"; then
                 [ "$("$postgres" "$@" -C $name || echo 0)" -ge \(PostgresConfiguration.walSenders) ] ||
@@ -107,8 +108,8 @@ enum PostgresStartScript {
         fi
         """
 
-    /// Adds pgaudit to the configured libraries. The list is rewritten, because after a syntax error, such as a comma at
-    /// its end, the server starts without any library.
+    /// Adds pgaudit to the configured libraries. The list is rewritten, because after a syntax error, such as a comma
+    /// at its end, the server starts without any library.
     private static let loadAuditing = """
         libraries=$("$postgres" "$@" -C shared_preload_libraries | tr '",' '\\n\\n' |
             sed -E 's/^[[:space:]]+|[[:space:]]+$//g; /^$/d' | tr '\\n' ,)
