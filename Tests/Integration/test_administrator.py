@@ -226,7 +226,6 @@ def restart(region):
 @pytest.mark.long
 def test_a_reader_follows_after_the_writer_has_restarted_without_wal_senders(own):
     with own.connect() as connection:
-        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
         connection.execute("ALTER SYSTEM SET max_wal_senders = 0")
     restart(own)
     own.command("instance", "add")
