@@ -297,6 +297,12 @@ def test_a_kill_that_another_proxy_does_not_answer(maria):
             maria.reconfigure(text)
 
 
+def test_every_metric_is_described(cluster):
+    with urllib.request.urlopen(f"http://127.0.0.1:{cluster.metrics_port}/metrics", timeout=10) as answer:
+        described = [line.split()[2] for line in answer.read().decode().splitlines() if line.startswith("# HELP ")]
+    assert described == sorted({name for name, _ in cluster.metrics()})
+
+
 def test_the_metrics_port_ignores_a_query_string(cluster):
     with urllib.request.urlopen(f"http://127.0.0.1:{cluster.metrics_port}/metrics?x=1", timeout=10) as answer:
         assert b"ClientConnections" in answer.read()

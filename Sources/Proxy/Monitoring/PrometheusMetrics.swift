@@ -84,7 +84,8 @@ package final class PrometheusMetrics: MetricsFactory {
         families.withLock { families in
             families.sorted { $0.key < $1.key }.map { name, family in
                 let lines = family.cells.sorted { ($0.key.utf8.count, $0.key) < ($1.key.utf8.count, $1.key) }
-                return "# TYPE \(name) \(family.kind.rawValue)\n"
+                let help = ProxyMetrics.help[name].map { "# HELP \(name) \($0)\n" } ?? ""
+                return help + "# TYPE \(name) \(family.kind.rawValue)\n"
                     + lines.map { "\(name){\($0)} \(Self.number($1.value))\n" }.joined()
             }.joined()
         }

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+extension ProxyMetrics {
+    /// Each metric's description by name, for Prometheus' HELP lines.
+    static let help = [
+        "AvailabilityPercentage": "The percentage of targets that respond.",
+        "AvailableTargets": "Targets that respond.",
+        "BorrowTimeouts": "Requests that got no database connection within the borrow timeout.",
+        "CancelRequests": "PostgreSQL cancel requests and MySQL KILL statements.",
+        "ClientConnections": "Open client connections.",
+        "ClientConnectionsClosed": "Client connections that have ended.",
+        "ClientConnectionsNoTLS": "Client logins without TLS.",
+        "ClientConnectionsReceived": "Client connection attempts.",
+        "ClientConnectionsRefused": "Client connections from addresses that may not connect.",
+        "ClientConnectionsSetupFailedAuth": "Client logins that failed authentication.",
+        "ClientConnectionsSetupSucceeded": "Successful client logins.",
+        "ClientConnectionsTLS": "Client logins with TLS.",
+        "ClientsWaiting": "Clients that wait for a database connection.",
+        "DatabaseConnectionRequests": "Attempts to connect to a database.",
+        "DatabaseConnectionRequestsWithTLS": "Attempts to connect to a database with TLS.",
+        "DatabaseConnections": "Open database connections.",
+        "DatabaseConnectionsBorrowLatency_microseconds_count": "Database connections that clients have borrowed.",
+        "DatabaseConnectionsBorrowLatency_microseconds_sum": "The time that clients waited to borrow them.",
+        "DatabaseConnectionsCurrentlyBorrowed": "Database connections that a client is using.",
+        "DatabaseConnectionsCurrentlyInTransaction": "Database connections with an open transaction.",
+        "DatabaseConnectionsCurrentlySessionPinned": "Database connections that a client keeps for its session state.",
+        "DatabaseConnectionsSetupFailed": "Failed attempts to connect to a database.",
+        "DatabaseConnectionsSetupSucceeded": "Successful attempts to connect to a database.",
+        "DatabaseConnectionsWithTLS": "Open database connections with TLS.",
+        "LoginsThrottled": "Client logins that were refused for exceeding the login rate.",
+        "MaxDatabaseConnectionsAllowed": "The limit of database connections.",
+        "QueryDatabaseResponseLatency_microseconds_count": "Requests whose time in the database was measured.",
+        "QueryDatabaseResponseLatency_microseconds_sum": "The time from borrowing a connection to the last response.",
+        "QueryRequests": "Requests from clients.",
+        "QueryRequestsNoTLS": "Requests from clients without TLS.",
+        "QueryRequestsTLS": "Requests from clients with TLS.",
+        "QueryResponseLatency_microseconds_count": "Requests whose response time was measured.",
+        "QueryResponseLatency_microseconds_sum": "The time from a request's first byte to its last response.",
+        "ReadsRerouted": "Reads that went to the writer after a reader was tried.",
+        "ReadsSplit": "Reads that read/write splitting sent to a reader.",
+        "Targets": "Configured targets.",
+    ]
+}
