@@ -101,6 +101,15 @@ import Testing
         #expect(events.last?["commandText"] as? String == "\(start) <REDACTED>")
     }
 
+    @Test(arguments: [
+        #"password authentication failed for user "app" x""#,
+        #"no pg_hba.conf entry for host "10.0.0.9", user "app" x", database "shop", no encryption"#,
+    ])
+    func `a quote in the name of a failed login does not blame another user`(error: String) throws {
+        let lines = ["LOG:  connection received: host=10.0.0.9 port=4711", "FATAL:  \(error)"].map { Self.line($0) }
+        #expect(try read(.postgres, lines).0.map { $0["dbUserName"] as? String } == [#"app" x"#])
+    }
+
     @Test func `a failed login is reported and cannot forge other sessions' records`() throws {
         let forged = "x\n\t" + Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,forged,<none>,1", session: "b.2")
         let (events, _) = try read(

@@ -252,10 +252,15 @@ struct PostgresActivity: ActivityReader {
         event.parameters = []
         if isLast && !session.hasBegun {
             event.command = "CONNECT"
-            event.user = event.user ?? Self.part(of: (event.error ?? "")[...], from: "user \"", to: "\"")
+            event.user = event.user ?? event.error.flatMap(Self.refusedUser)
             sessions[event.session] = nil
         }
         failed = event
+    }
+
+    /// The name in `… for user "app"` or `… user "app", database "shop", …`. Quotes in it are not escaped.
+    private static func refusedUser(in error: String) -> String? {
+        part(of: error.dropLast(error.hasSuffix("\"") ? 1 : 0), from: "user \"", to: "\", database \"")
     }
 
     /// pgaudit does not log that a statement fails, nor one that fails before it runs.
