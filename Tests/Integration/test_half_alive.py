@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Engines that have not exited, but no longer serve new clients."""
+"""Engines that have not exited, but no longer serve new clients or new data."""
 
 import contextlib
 import signal
@@ -63,3 +63,36 @@ def test_a_frozen_reader_gets_no_clients(start):
     finally:
         for pid in pids:
             kill(pid, signal.SIGCONT)
+
+
+def startup_process(reader):
+    with psycopg.connect(reader["url"]) as connection:
+        return connection.execute("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'").fetchone()[0]
+
+
+def test_a_reader_whose_replay_hangs_is_remounted_but_not_one_that_waits_for_a_query(start):
+    region, before = start(2)
+    hung, waiting = before["readers"]
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE read AS SELECT 1 AS n")
+
+    def has(reader, table):
+        with contextlib.suppress(psycopg.OperationalError), psycopg.connect(reader["url"]) as connection:
+            return connection.execute("SELECT to_regclass(%s)", [table]).fetchone()[0]
+    until("the readers have the table", lambda: has(hung, "read") and has(waiting, "read"), 20)
+    with psycopg.connect(waiting["url"], autocommit=True) as client:
+        client.execute("ALTER SYSTEM SET max_standby_streaming_delay = -1")
+        client.execute("SELECT pg_reload_conf()")
+        client.execute("BEGIN; TABLE read")
+        with region.connect() as connection:
+            connection.execute("DROP TABLE read")
+        replay = startup_process(hung)
+        kill(replay, signal.SIGSTOP)
+        try:
+            with region.connect() as connection:
+                connection.execute("CREATE TABLE later ()")
+            until("the hung reader has the new table", lambda: has(hung, "later"), 90)
+        finally:
+            kill(replay, signal.SIGCONT)
+        # The other reader's replay stood still first. This outlasts one more mark.
+        client.execute("SELECT pg_sleep(12); TABLE read")

@@ -27,6 +27,9 @@ extension InstanceRunner {
     private static let failuresThatCount = 3
     /// A reader is remounted if it gets no stream for this long although its source is listening.
     private static let deafPatience: Duration = .seconds(10)
+    /// A reader is remounted if its replay stands still during this many marks, which come ten seconds apart. They are
+    /// counted instead of seconds, because replay also stands still while the writer cannot commit.
+    private static let missedMarksMax = 4
 
     func tend(_ process: ChildProcess) {
         var link: (any EngineLink)?
@@ -232,6 +235,7 @@ extension InstanceRunner {
         state.withLock { state in
             let position = isFollowing || found.isAtEnd ? found.position : nil
             if position != state.tending.position { state.tending.moved = .now }
+            if position != state.tending.position || found.isHeldBack { state.tending.missedMarks = [] }
             state.tending.position = position
         }
     }
@@ -272,6 +276,9 @@ extension InstanceRunner {
         {
             reason = "no replication stream from \(source.host), although it is listening"
             state.withLock { $0.tending.deafSince = nil }
+        }
+        if reason == nil, state.withLock({ $0.tending.missedMarks.count }) >= Self.missedMarksMax {
+            reason = "replay stands still, although the writer commits"
         }
         if let reason { mountAnew(process, reason) }
     }
@@ -347,7 +354,12 @@ extension InstanceRunner {
 
     /// Accepts a mark that the supervisor relays from the writer.
     func take(_ mark: StreamMark) {
-        state.withLock { if $0.tending.mark == nil { $0.tending.mark = mark } }
+        state.withLock { state in
+            if state.tending.mark == nil { state.tending.mark = mark }
+            if state.phase == .available, let position = state.tending.position, position < mark.position {
+                state.tending.missedMarks.insert(mark.position)
+            }
+        }
     }
 
     /// Lets blocks be read at a newer point of the volume, once all that led to it has been replayed.

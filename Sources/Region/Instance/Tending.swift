@@ -34,6 +34,8 @@ struct Tending {
     var following: (source: ReplicationSource?, since: ContinuousClock.Instant) = (nil, .now)
     /// Writer: the newest mark. Reader: the mark that it must reach before its read point may move.
     var mark: StreamMark?
+    /// Reader: the positions of the marks that have arrived since its replay last advanced, or had a reason to wait.
+    var missedMarks: Set<UInt64> = []
     /// Reader: whether its read point is being moved.
     var isMoving = false
     var files = ReplayedFiles()
@@ -83,7 +85,7 @@ struct Tending {
         lost = nil
         failures = nil
         (lag, lagAt, replayed, deafSince, mark, beats, progress) = (nil, nil, nil, nil, nil, 0, nil)
-        (position, moved, files) = (nil, .now, ReplayedFiles())
+        (position, moved, missedMarks, files) = (nil, .now, [], ReplayedFiles())
         mayGoOn = false
     }
 }
