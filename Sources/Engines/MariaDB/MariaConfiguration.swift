@@ -211,6 +211,9 @@ package struct MariaConfiguration: Sendable {
             name: "innodb_log_file_size", value: "96M",
             reason: "MariaDB's own default; it limits how much crash recovery has to replay"),
         Setting(
+            name: "delay_key_write", value: "OFF",
+            reason: "a clone or a backup would have a MyISAM or Aria table's new rows, but its old indexes"),
+        Setting(
             name: "tcp_keepalive_time", value: "30",
             reason: "release a client's locks within a minute if its machine, or one that relays for it, fails"),
         Setting(name: "tcp_keepalive_interval", value: "10", reason: "the defaults would take two hours"),

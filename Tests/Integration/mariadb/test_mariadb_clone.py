@@ -50,3 +50,20 @@ def test_an_event_that_is_due_does_not_run_during_a_restore(make_maria):
     with Connection(url) as connection:
         until("the event has run", lambda: connection.execute("SELECT * FROM d.runs"))
         assert connection.value("SELECT MAX(is_hidden) FROM d.runs") == "0"
+
+
+@pytest.mark.long
+def test_a_clone_has_the_indexes_of_tables_that_ask_to_delay_them(make_maria):
+    tables = {"d.old": "MyISAM", "d.new": "Aria TRANSACTIONAL=0"}
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE d")
+        for table, engine in tables.items():
+            connection.execute(f"CREATE TABLE {table} (n INT, KEY (n)) ENGINE={engine} DELAY_KEY_WRITE=1 SELECT seq n FROM d.seq_1_to_50")
+            connection.execute(f"FLUSH TABLES {table}")
+            connection.execute(f"UPDATE {table} SET n = -n WHERE n <= 10")
+        # Its sync makes the earlier writes durable too.
+        connection.execute("CREATE TABLE d.synced (n INT)")
+    with Connection(json.loads(region.command("clone", "copy", "--json").stdout)["url"]) as connection:
+        assert [connection.value(f"SELECT COUNT(*) FROM {table} FORCE INDEX (n) WHERE n < 0") for table in tables] == ["10", "10"]

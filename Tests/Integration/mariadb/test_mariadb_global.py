@@ -376,3 +376,19 @@ def test_a_secondarys_writer_that_is_cut_off_from_storage_is_replaced(make_maria
     away.heal()
     with regions.connect(AWAY) as connection:
         until("the change arrives", lambda: connection.execute("SHOW DATABASES LIKE 'later'"), 30)
+
+
+@pytest.mark.long
+def test_a_secondary_disables_the_events_whose_end_it_would_not_learn_of(make_maria):
+    regions = Regions(make_maria, MariaCommitter, first_range=11)
+    regions.introduce()
+    tomorrow = "AT NOW() + INTERVAL 1 DAY"
+    schedules = {"dropped": tomorrow, "kept": f"{tomorrow} ON COMPLETION PRESERVE", "recurring": "EVERY 1 DAY ON COMPLETION PRESERVE"}
+    with regions.connect(HOME) as connection:
+        connection.execute("CREATE DATABASE d")
+        for name, schedule in schedules.items():
+            connection.execute(f"CREATE EVENT d.{name} ON SCHEDULE {schedule} DO DO 1")
+    regions.spread("aurora-mysql")
+    regions.switch_over(AWAY)
+    with regions.connect(AWAY) as connection:
+        assert connection.value("SELECT GROUP_CONCAT(name) FROM mysql.event WHERE status <> 'ENABLED'") == "kept"
