@@ -125,6 +125,16 @@ def test_a_login_trigger_does_not_lock_borealis_out(make_region, newer):
 
 
 @pytest.mark.long
+def test_the_conversion_waits_for_no_synchronous_standby(region, newer):
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE shop")
+        connection.execute("ALTER DATABASE shop SET synchronous_commit = remote_apply")
+        connection.execute("ALTER SYSTEM SET synchronous_standby_names = '*'")
+    region.command("upgrade", "--to", newer.major, "--timeout", 60, timeout=90)
+    assert region.cluster()["majorVersion"] == newer.major
+
+
+@pytest.mark.long
 def test_a_subscriber_misses_nothing_in_a_failed_upgrade(make_region, region, newer):
     publisher = make_region(arguments=["--no-api", "--set", "wal_level=logical"])
     publisher.up()

@@ -11,7 +11,7 @@ extension PostgresEngine {
         // so they must not act on the outside world: a subscription would confirm changes that are then lost.
         let options = [
             "config_file=\(configurationFile)", "hba_file=\(work)/hba.conf", "max_worker_processes=0",
-            "archive_mode=off", "default_transaction_read_only=off",
+            "archive_mode=off", "default_transaction_read_only=off", "synchronous_standby_names=",
         ].map { "-c \($0)" }.joined(separator: " ")
         let arguments = [
             "\(mount.root)/\(dataDirectory)", work, former.binaries, settings.superuser, socketDirectory, options,
