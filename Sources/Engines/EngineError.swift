@@ -5,6 +5,8 @@ package struct EngineError: Error, CustomStringConvertible, Equatable {
     /// The failures of an `EngineLink` that callers treat specially.
     package enum Cause: Sendable {
         case loginRefused, databaseMissing
+        /// PostgreSQL assigns no more transaction ids until old rows are frozen.
+        case wraparound
         /// A statement gave up waiting for a client's lock. The link is still usable.
         case lockTimeout
     }

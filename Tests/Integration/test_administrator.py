@@ -204,7 +204,65 @@ def test_a_clone_waits_for_no_standby_and_leaves_subscriptions_to_its_source(reg
     url = json.loads(region.command("clone", "spare", "--json", timeout=60).stdout)["url"]
     with psycopg.connect(url) as connection:
         assert connection.execute("SELECT count(*) FROM kept").fetchone() == (1,)
-        assert connection.execute("SELECT subenabled FROM pg_subscription").fetchone() == (False,)
+        found = connection.execute("SELECT subenabled, subslotname FROM pg_subscription").fetchall()
+    assert found == [(False, "disabled_feed")]
+
+
+@pytest.mark.long
+def test_a_clone_ignores_a_timeout_while_it_is_set_up(own):
+    with own.connect() as connection:
+        connection.execute("ALTER SYSTEM SET statement_timeout = 1")
+    url = json.loads(own.command("clone", "spare", "--json", timeout=60).stdout)["url"]
+    with psycopg.connect(url, options="-c statement_timeout=0") as connection:
+        kept = connection.execute("SELECT setting FROM pg_file_settings WHERE name = 'statement_timeout'").fetchall()
+    assert kept == [("1",)]
+
+
+@pytest.mark.long
+def test_a_snapshot_with_a_fatal_setting_can_be_restored(own):
+    with own.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        connection.execute("ALTER SYSTEM SET shared_preload_libraries = misspelt")
+    own.command("backup", "create", "flawed")
+    restore = ["backup", "restore", "rescue", "--snapshot", "flawed", "--json", "--set"]
+    assert "fsync must stay on" in own.command(*restore, "fsync=off", check=False).stderr
+    url = json.loads(own.command(*restore, "borealis.reset_alter_system=on", timeout=60).stdout)["url"]
+    with psycopg.connect(url) as connection:
+        assert connection.execute("TABLE kept").fetchall() == [(1,)]
+
+
+@pytest.mark.long
+def test_a_user_with_an_md5_hash_is_admitted_on_request(own):
+    with own.connect() as connection:
+        connection.execute("SET password_encryption = md5")
+        connection.execute("CREATE ROLE old LOGIN PASSWORD 'old'")
+    with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
+        psycopg.connect(own.url, user="old", password="old")
+    own.down()
+    own.up("--set", "rds.accepted_password_auth_method=md5+scram", "--readers", 1)
+    with reader(own):
+        psycopg.connect(own.url, user="old", password="old").close()
+
+
+@pytest.mark.long
+def test_the_status_says_that_wraparound_protection_refuses_writes(make_region):
+    region = make_region(arguments=["--no-api", "--set", "max_prepared_transactions=1", "--readers", "1"])
+    region.up()
+    with region.connect() as connection:
+        # A table that is almost 2^31 transactions old, and that a forgotten lock keeps from being vacuumed.
+        old, = connection.execute("SELECT (txid_current() + 2147483648 + 2000000) % 4294967296").fetchone()
+        for statement in [
+            "CREATE TABLE young ()", "CREATE TABLE old ()",
+            f"UPDATE pg_class SET relfrozenxid = '{old}' WHERE relname = 'old'",
+            f"UPDATE pg_database SET datfrozenxid = '{old - 1}' WHERE datname = 'postgres'",
+            "BEGIN; LOCK old IN SHARE UPDATE EXCLUSIVE MODE; PREPARE TRANSACTION 'forgotten'", "VACUUM young",
+        ]:
+            connection.execute(statement)
+        until("the status gives the reason", lambda: "wraparound" in (region.cluster().get("reason") or ""), 30)
+        connection.execute("ROLLBACK PREPARED 'forgotten'")
+        connection.execute("VACUUM FREEZE")
+        until("the reason is gone", lambda: not region.cluster().get("reason"), 30)
+    region.down()
 
 
 @pytest.mark.long

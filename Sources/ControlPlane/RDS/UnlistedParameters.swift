@@ -16,6 +16,7 @@ enum UnlistedParameters {
 
     private static let postgres = [
         flag(PostgresConfiguration.forceTLS),
+        parameter(PostgresConfiguration.passwordMethods, "scram", allowed: "md5+scram,scram"),
         flag(PostgresConfiguration.logicalReplication, isDynamic: false),
         flag(PostgresConfiguration.resetAlterSystem, isDynamic: false),
     ]

@@ -98,7 +98,7 @@ package struct PostgresConfiguration: Sendable {
             reason: "release a client's locks within a minute if its machine, or one that relays for it, fails"),
         Setting(name: "tcp_keepalives_interval", value: "10", reason: "the defaults would take two hours"),
         Setting(name: "tcp_keepalives_count", value: "3", reason: "tolerate some packet loss"),
-        Setting(name: "password_encryption", value: "scram-sha-256", reason: "the only method pg_hba.conf allows"),
+        Setting(name: "password_encryption", value: "scram-sha-256", reason: "by default, no other kind can log in"),
         Setting(name: "log_line_prefix", value: "%m [%p] ", reason: "time and process"),
         Setting(name: "timezone", value: "UTC", reason: "Aurora's default"),
         Setting(name: "log_timezone", value: "UTC", reason: "one time zone for all logs in a region"),
@@ -169,6 +169,13 @@ package struct PostgresConfiguration: Sendable {
     var forcesTLS: Bool { !["0", "off", "false", "no", nil].contains(overrides[Self.forceTLS]?.lowercased()) }
     /// Any value but an explicit "on" counts as off: readers cannot stream if they require TLS and the writer lacks it.
     var hasTLS: Bool { forcesTLS || EngineKind.postgres.isOn(overrides["ssl"] ?? (isPublic ? "on" : "off")) }
+
+    /// An RDS parameter: `scram`, or `md5+scram` to admit users whose password is stored as an MD5 hash too.
+    package static let passwordMethods = "rds.accepted_password_auth_method"
+    /// With `md5`, PostgreSQL still uses SCRAM for the users that have a SCRAM verifier.
+    private var passwordMethod: String {
+        overrides[Self.passwordMethods]?.lowercased() == "md5+scram" ? "md5" : "scram-sha-256"
+    }
 
     /// An RDS parameter, which stands for `wal_level = logical`.
     package static let logicalReplication = "rds.logical_replication"
@@ -312,12 +319,12 @@ package struct PostgresConfiguration: Sendable {
     ///   - machines: the addresses of the region's machines, if it has several
     func hostBasedAccess(superuser: String, machines: [String]) -> String {
         let host = forcesTLS ? "hostssl" : "host   "
-        var others = isPublic && hasTLS ? "hostssl all          all   all           scram-sha-256\n" : ""
+        var others = isPublic && hasTLS ? "hostssl all          all   all           \(passwordMethod)\n" : ""
         for address in machines {
             // Remote clients that an endpoint forwards appear to come from the endpoint's machine.
             others += """
-                \(isPublic ? "hostssl" : host) all          all   \(address)/32  scram-sha-256
-                hostssl replication  all   \(address)/32  scram-sha-256
+                \(isPublic ? "hostssl" : host) all          all   \(address)/32  \(passwordMethod)
+                hostssl replication  all   \(address)/32  \(passwordMethod)
 
                 """
         }
@@ -330,10 +337,10 @@ package struct PostgresConfiguration: Sendable {
         return """
             # TYPE  DATABASE     USER  ADDRESS       METHOD
             local   all          \(Self.nameQuoted(superuser))  peer map=\(Self.map)
-            local   all          all                 scram-sha-256
-            \(tokenRules)\(host) all          all   127.0.0.0/8   scram-sha-256
-            \(host) all          all   ::1/128       scram-sha-256
-            \(host) replication  all   127.0.0.0/8   scram-sha-256
+            local   all          all                 \(passwordMethod)
+            \(tokenRules)\(host) all          all   127.0.0.0/8   \(passwordMethod)
+            \(host) all          all   ::1/128       \(passwordMethod)
+            \(host) replication  all   127.0.0.0/8   \(passwordMethod)
 
             """ + others
     }

@@ -208,8 +208,9 @@ package struct PostgresEngine: EngineAdapter {
     /// Single-user mode has no networking and needs no password. The administrator may have been renamed in the backup.
     ///
     /// Subscriptions are disabled. Their slots are ahead of the copy, and may be in use: a source that is still running
-    /// would miss whatever the copy confirms. Those of pglogical are not in a shared catalog, but their replication
-    /// origins are. A worker that does not find its origin exits before it connects.
+    /// would miss whatever the copy confirms. They also forget their slots' true names, or DROP SUBSCRIPTION would drop
+    /// the source's slot. Those of pglogical are not in a shared catalog, but their replication origins are. A worker
+    /// that does not find its origin exits before it connects.
     ///
     /// Archiving is turned off. The copy writes other WAL under names that its source uses, and would archive the first
     /// such file before any client could prevent it. ALTER SYSTEM cannot run conditionally, so its file is appended to.
@@ -242,6 +243,8 @@ package struct PostgresEngine: EngineAdapter {
             DO \(PostgresLink.literal(enabling))
             DO \(PostgresLink.literal(endingArchiving))
             UPDATE pg_catalog.pg_subscription SET subenabled = false
+            UPDATE pg_catalog.pg_subscription SET subslotname = 'disabled_' || subslotname \
+            WHERE subslotname !~ '^disabled_'
             UPDATE pg_catalog.pg_replication_origin SET roname = \(disabled) WHERE roname ~ '^pgl_'
 
             """, to: statements)
@@ -280,6 +283,10 @@ package struct PostgresEngine: EngineAdapter {
         ]
         // io_uring would bypass the shim. I/O workers would hide scans from it, and send it no hints of what comes next.
         if isAtLeast(18) { own["io_method"] = "sync" }
+        if !statements.isEmpty {
+            own["statement_timeout"] = "0"
+            if isAtLeast(17) { own["transaction_timeout"] = "0" }
+        }
         if settings.isPassive == true { own.merge(EngineKind.postgres.passiveSettings) { $1 } }
         if isAudited { own.merge(PostgresActivity.settings) { $1 } }
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }

@@ -265,8 +265,15 @@ package final class PostgresLink: EngineLink {
     private static let malformed = EngineSilence("invalid PostgreSQL response")
 
     private static func refusal(_ error: ServerError) -> EngineError {
-        let cause: EngineError.Cause? = error.code == "55P03" ? .lockTimeout : nil
-        return EngineError("PostgreSQL reported: \(error.message)", remedy: "see its log", cause: cause)
+        let problem = "PostgreSQL reported: \(error.message)"
+        return switch error.code {
+        case "55P03": EngineError(problem, remedy: "see its log", cause: .lockTimeout)
+        // No other limit applies to our statements.
+        case "54000":
+            EngineError(
+                problem, remedy: "end old transactions, also prepared ones, and run VACUUM there", cause: .wraparound)
+        default: EngineError(problem, remedy: "see its log")
+        }
     }
 
     /// postgresql.org/docs/15/errcodes-appendix.html

@@ -54,7 +54,11 @@ extension InstanceRunner {
 
     /// Runs the engine to recover another cluster's files and set the administrator's password that clients are given.
     func adoptData(_ attachment: Attachment) throws {
-        try recover(engine.adoption(mount(attachment)), attachment, alternative: "choose another time or snapshot")
+        var alternative = "choose another time or snapshot"
+        if engine.settings.engine == .postgres {
+            alternative += ", or set \(PostgresConfiguration.resetAlterSystem)=on if ALTER SYSTEM is the cause"
+        }
+        try recover(engine.adoption(mount(attachment)), attachment, alternative: alternative)
     }
 
     /// Runs the engine to recover the cluster's own files. Their accounts and replication slots stay as they are.

@@ -60,11 +60,15 @@ extension InstanceRunner {
                 case .mount: return
                 }
                 (mustTell, lastCause, isSilent) = (false, nil, false)
+                state.withLock { $0.tending.trouble = nil }
             } catch {
                 let cause = (error as? EngineError)?.cause
                 let isNews = exchange(&lastCause, with: cause) != cause && cause != nil
                 isSilent = error is EngineSilence
-                if !isSilent { state.withLock { $0.tending.answered = .now } }
+                state.withLock { state in
+                    if !isSilent { state.tending.answered = .now }
+                    state.tending.trouble = cause == .wraparound ? "\(error)" : nil
+                }
                 logger.log(
                     level: isNews ? .error : isSecondary ? .info : .debug, "cannot monitor the engine",
                     metadata: ["instance": "\(role.id)", "error": "\(error)"])

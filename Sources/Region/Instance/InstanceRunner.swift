@@ -214,7 +214,7 @@ package final class InstanceRunner: Sendable {
         let facts = isBrief ? nil : driver?.status()
         return InstanceStatus(
             id: role.id, cluster: role.cluster, phase: now.phase, enginePid: now.enginePid, url: engine.url,
-            reason: now.reason, progress: now.progress, restarts: now.restarts,
+            reason: now.reason ?? now.tending.trouble, progress: now.progress, restarts: now.restarts,
             lastRecoveryMilliseconds: now.lastRecovery,
             created: now.created, driver: facts, generation: role.generation ?? 0, part: role.part,
             lagMilliseconds: lag(now), replayed: role.part == .writer ? now.tending.position : nil,

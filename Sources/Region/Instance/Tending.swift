@@ -12,6 +12,8 @@ struct Tending {
     /// When the engine answered last: a commit, a state, or an error.
     var answered: ContinuousClock.Instant?
     var lost: String?
+    /// Writer: why it refuses all writes, although it is available.
+    var trouble: String?
     /// The number of failed starts since the instance was last available, and the times of the first and last.
     var failures: (count: Int, first: ContinuousClock.Instant, last: ContinuousClock.Instant)?
     /// Reader: the latest measured lag, and when it was measured.
@@ -82,7 +84,7 @@ struct Tending {
 
     mutating func began() {
         answered = .now
-        lost = nil
+        (lost, trouble) = (nil, nil)
         failures = nil
         (lag, lagAt, replayed, deafSince, mark, beats, progress) = (nil, nil, nil, nil, nil, 0, nil)
         (position, moved, missedMarks, files) = (nil, .now, [], ReplayedFiles())

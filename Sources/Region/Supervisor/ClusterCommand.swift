@@ -118,6 +118,8 @@ package struct ClusterCommand: Codable, Sendable {
     /// If true, `removeInstance` keeps the stopped instance until its activity has been fetched.
     package var awaitsActivity: Bool?
     package var settings: [String: String]?
+    /// Settings of a new cluster as typed, `name=value`, because the sender may not know its engine.
+    package var assignments: [String]?
     /// The names of the settings that `configureInstance` drops before it adds `settings`. If nil, it drops all.
     package var replaced: Set<String>?
     /// The letter of an instance's availability zone. If nil, it is unchanged, or chosen at creation.

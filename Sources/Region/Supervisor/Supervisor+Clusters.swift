@@ -139,6 +139,7 @@ extension Supervisor {
                 "the request for \(id) is incomplete", remedy: "use the same borealis version on both sides")
         }
         let installed = try setup.installed(engine, note.map(\.majorVersion) ?? command.majorVersion)
+        let assigned = try (command.assignments ?? []).map(engine.parseSetting).map { ($0.name, $0.value) }
         let masterKey = note?.dataKey.masterKey
         try checkKeys([command.masterKey, masterKey])
         // A node replacement covers only the clusters that exist at the time.
@@ -153,7 +154,7 @@ extension Supervisor {
             backupDays: command.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
             allowed: allowed, masterKey: command.masterKey ?? masterKey, origin: content?.backup,
             clone: content?.clone?.volume,
-            settings: note?.settings ?? [:])
+            settings: (note?.settings ?? [:]).merging(assigned) { $1 })
         CrashPoint.pass("cluster-inserted")
         return cluster
     }

@@ -8,6 +8,12 @@ struct NewCluster: ParsableArguments {
     @Argument(help: "The new cluster's name.") var name: String
     @Option(help: ArgumentHelp("The new cluster's port. Default: the source cluster's port.", valueName: "port"))
     var port: Int?
+    @Option(
+        name: .customLong("set"),
+        help: ArgumentHelp(
+            "An engine setting that differs from the source cluster's. Repeatable. Remembered.", valueName: "name=value"
+        ))
+    var settings: [String] = []
 
     private var firstInstance: String { "\(name)-1" }
 
@@ -27,6 +33,7 @@ struct NewCluster: ParsableArguments {
         var command = ClusterCommand(.ensureCluster, cluster: name)
         command.port = port
         command.restore = data
+        command.assignments = settings
         command.mustBeNew = true
         _ = try target.send(command, timeoutSeconds: 3600)
     }
