@@ -195,6 +195,41 @@ def test_a_returning_host_spares_an_instance_that_has_taken_over_a_name(machines
 
 
 @pytest.mark.long
+def test_an_instance_inherits_nothing_from_a_namesake_that_was_deleted_while_its_host_was_frozen(machines):
+    region = machines.region
+    rds, name = region.aws(), {"DBInstanceIdentifier": "again"}
+
+    def create():
+        rds.create_db_instance(
+            **name, DBClusterIdentifier="demo", Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium", AvailabilityZone="us-east-1c")
+
+    def wait(state):
+        rds.get_waiter(f"db_instance_{state}").wait(**name, WaiterConfig={"Delay": 0.2, "MaxAttempts": 300})
+
+    def delete():
+        rds.delete_db_instance(**name)
+        wait("deleted")
+    create()
+    wait("available")
+    leftover = machines.by_zone["c"].directory / "instances/again/leftover"
+    leftover.touch()
+    frozen = machines.freeze("c")
+    try:
+        region.wait_nodes("down", ["c1", "c2"])
+        delete()
+        create()
+        refused = region.command("instance", "add", "other", "--az", "c", "--timeout", 5, check=False)
+    finally:
+        for pid in frozen:
+            kill(pid, signal.SIGCONT)
+    wait("available")
+    assert not leftover.exists() and "zone c is down" in refused.stderr
+    delete()
+    region.wait_nodes("up")
+    region.wait_caught_up()
+
+
+@pytest.mark.long
 def test_a_backtrack_does_not_wait_for_a_reader_on_a_frozen_host(machines):
     region = machines.region
     before = wait_all(region, 3)

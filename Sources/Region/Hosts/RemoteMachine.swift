@@ -178,6 +178,17 @@ final class RemoteMachine: Machine {
         if contact != nil { try removeFiles(ofInstance: id) }
     }
 
+    /// A new instance must not inherit the process, logs and activity records of a namesake whose removal was deferred.
+    func checkIsUnused(instance id: String) throws {
+        let zone = line.host.zone
+        guard let report, report.instancesProblem == nil else {
+            throw RegionError("zone \(zone) is down", remedy: "choose another zone, or wait until it is back")
+        }
+        guard report.instances[id] == nil, process(RoleKind.instance.role(id)) == nil else {
+            throw RegionError("zone \(zone) is still removing a former instance \(id)", remedy: "try again in a moment")
+        }
+    }
+
     /// Touches only the host's files: the name may belong to an instance on another machine by now.
     func removeFiles(ofInstance id: String) throws {
         try perform(.removeInstance(id), timeoutSeconds: Self.diskWorkSeconds)

@@ -246,6 +246,7 @@ extension Supervisor {
                 let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
                 let down = RegionDefaults.zones.filter(isDown(zone:))
                 try setup.completeNewInstance(&record, zones: zones, down: down)
+                try hosts[record.zone]?.checkIsUnused(instance: id)
                 if let cluster = try setup.metadata.cluster(cluster) {
                     backups.reopen(cluster.volume)
                     // The API numbers its starts, and gives all settings itself.
