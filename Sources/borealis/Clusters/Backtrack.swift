@@ -16,6 +16,9 @@ struct Backtrack: ParsableCommand {
             are unchanged. The cluster stays available until the earlier state is ready, then restarts, which \
             disconnects all clients. For one day you can also move forward again: to any time before the backtrack, or \
             with --undo to the moment just before it.
+
+            PostgreSQL loses its replication slots, disables its subscriptions and turns archive_mode off, because \
+            they belong to the removed history.
             """)
 
     @OptionGroup var target: ClusterTarget
