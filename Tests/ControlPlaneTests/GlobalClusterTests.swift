@@ -162,6 +162,23 @@ import Testing
         }
     }
 
+    @Test(.mustEnd) func `a name that two regions have taken refers to the local member's global cluster`() async throws
+    {
+        let fixture = try await ServiceFixture()
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        try await fixture.reconcile(ScriptedPlane()) { $0.clusters["c"]?.status == .available }
+        _ = try await fixture.perform(
+            "CreateGlobalCluster", ["GlobalClusterIdentifier": "world", "SourceDBClusterIdentifier": "c"])
+        let own = try #require(fixture.keeper.state.globalClusters.keys.first)
+        for id in ["cluster-0", "cluster-z"] {
+            var other = try await global()
+            other.id = id
+            try await fixture.keeper.update { [other] in $0.learn([other]) }
+        }
+        let found = try await fixture.perform("DescribeGlobalClusters", ["GlobalClusterIdentifier": "world"])
+        #expect(found["GlobalClusters"]?.list?.map { $0["GlobalClusterResourceId"]?.string } == [own])
+    }
+
     @Test(.mustEnd) func `a cluster can start a new global cluster while it is being detached`() async throws {
         let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
         @Sendable func create(_ name: AWSValue) async throws {

@@ -236,8 +236,12 @@ extension DesiredState {
         return changed
     }
 
+    /// Two regions may have taken a name before hearing of each other. It then means the one with a member here.
     func globalCluster(named name: String) -> GlobalClusterRecord? {
-        globalClusters.values.first { !$0.isDeleted && $0.name == name.lowercased() }
+        let named = globalClusters.values.filter { !$0.isDeleted && $0.name == name.lowercased() }.sorted {
+            $0.id < $1.id
+        }
+        return named.first { global in clusters.values.contains { $0.globalCluster == global.id } } ?? named.first
     }
 
     /// The global cluster that a cluster is a member of.
