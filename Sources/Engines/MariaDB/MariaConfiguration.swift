@@ -200,6 +200,9 @@ package struct MariaConfiguration: Sendable {
             reason: "there are no disk seeks to save, and flushing adjacent pages early only lengthens the log"),
         Setting(
             name: "skip_name_resolve", value: "1", reason: "accounts do not use host names; DNS would slow logins"),
+        Setting(
+            name: "delay_key_write", value: "OFF",
+            reason: "a clone or a backup would have a MyISAM or Aria table's new rows, but its old indexes"),
         Setting(name: "character_set_server", value: "utf8mb4", reason: "all of Unicode"),
         Setting(
             name: "max_allowed_packet", value: "64M",
@@ -210,9 +213,6 @@ package struct MariaConfiguration: Sendable {
         Setting(
             name: "innodb_log_file_size", value: "96M",
             reason: "MariaDB's own default; it limits how much crash recovery has to replay"),
-        Setting(
-            name: "delay_key_write", value: "OFF",
-            reason: "a clone or a backup would have a MyISAM or Aria table's new rows, but its old indexes"),
         Setting(
             name: "tcp_keepalive_time", value: "30",
             reason: "release a client's locks within a minute if its machine, or one that relays for it, fails"),
