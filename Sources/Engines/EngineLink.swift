@@ -35,7 +35,7 @@ package struct ReplicaState: Sendable, Equatable {
 /// The progress of promoting an engine that replicated from another region.
 package enum Promotion: Sendable {
     case pending
-    /// The engine has replayed everything it received, and will accept writes after a restart.
+    /// The engine will accept writes after a restart, which loses nothing that it has received.
     case needsRestart
     case done
 }
@@ -62,7 +62,9 @@ package protocol EngineLink: AnyObject {
     /// Writer: writes out what a shutdown would have to, while clients are served. May take seconds.
     func settle() throws
     /// Writer: ends replication from another region, if there is any. Waits for a second at most.
-    func lead() throws -> Promotion
+    ///
+    /// - Parameter isDetached: as in `ReplicationSettings`
+    func lead(isDetached: Bool) throws -> Promotion
     /// Reader: replicates from the source that the settings name, starting at the position of its files. Called once
     /// the engine accepts connections and whenever the source has changed; idempotent.
     func follow(_ replication: ReplicationSettings) throws

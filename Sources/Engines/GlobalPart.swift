@@ -15,6 +15,9 @@ package struct GlobalPart: Codable, Hashable, Sendable {
     /// Identifies the latest failover that may have lost writes. A secondary cluster with data from before it may have
     /// diverged, and is refilled.
     package var lossTerm: Int
+    /// True if it has left its global cluster. The region records that only for a former secondary, which unlike the
+    /// target of a failover does not replace the cluster that it is a copy of.
+    package var isDetached: Bool?
 
     package init(isPrimary: Bool, source: GlobalSource? = nil, followers: [String] = [], lossTerm: Int = 0) {
         self.isPrimary = isPrimary

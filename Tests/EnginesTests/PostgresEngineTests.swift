@@ -303,6 +303,7 @@ import Testing
             "[7] FATAL:  could not receive timeline history file from the primary server: ERROR:  could not open file "
                 + "\"pg_wal/00000010.history\": No such file or directory", true
         ),
+        ("[7] FATAL:  WAL was generated with wal_level=minimal, cannot continue recovering", true),
         ("[7] FATAL:  could not receive data from WAL stream: server closed the connection unexpectedly", false),
         ("[7] FATAL:  password authentication failed for user \"has already been removed\"", false),
         ("[7] ERROR:  x FATAL:  could not start WAL streaming: has already been removed", false),

@@ -527,3 +527,82 @@ def test_a_cancelled_switchover_cannot_be_retried_until_its_target_replays_again
     committer.stop()
     with fresh.connect(AWAY) as connection:
         assert set(committer.acknowledged) <= set(Committer.numbers(connection))
+
+
+def takes_writes(regions, name):
+    with contextlib.suppress(psycopg.OperationalError), regions.connect(name) as connection:
+        return connection.execute("SELECT NOT pg_is_in_recovery()").fetchone()[0]
+
+
+def reboot(regions, name):
+    before = regions.status(name)["writer"]
+    regions.rds[name].reboot_db_instance(DBInstanceIdentifier=before["id"])
+    until("the engine has restarted", lambda: regions.status(name)["writer"].get("pid") not in (None, before["pid"]), 60)
+    regions.rds[name].get_waiter("db_instance_available").wait(
+        DBInstanceIdentifier=before["id"], WaiterConfig={"Delay": 0.2, "MaxAttempts": 300})
+
+
+@pytest.mark.long
+def test_only_a_detached_secondary_gives_up_the_archive_and_the_subscriptions(fresh):
+    def ties(name):
+        until("it accepts writes", lambda: takes_writes(fresh, name), 60, context=fresh.context)
+        with fresh.connect(name) as connection:
+            return connection.execute("SELECT subenabled, subslotname, current_setting('archive_mode') FROM pg_subscription").fetchone()
+
+    def remove(name):
+        fresh.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=fresh.arn(name))
+    with fresh.connect(HOME) as connection:
+        for statement in [
+            TABLE, "CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)",
+            "ALTER SUBSCRIPTION feed ENABLE", "ALTER SYSTEM SET archive_mode = on", "ALTER SYSTEM SET archive_command = 'true'",
+        ]:
+            connection.execute(statement)
+    fresh.spread("aurora-postgresql")
+    fresh.add_instance(HOME, 2, "aurora-postgresql")
+    fresh.switch_over(AWAY)
+    assert ties(AWAY) == (True, "feed", "on")
+    committer = fresh.commit()
+    committer.stop()
+    fresh.wait_same()
+
+    remove(HOME)
+    assert ties(HOME) == (False, "disabled_feed", "off")
+    with fresh.connect(HOME) as connection:
+        assert set(committer.acknowledged) <= set(Committer.numbers(connection))
+        connection.execute("ALTER SUBSCRIPTION feed ENABLE; CREATE TABLE alone ()")
+    with psycopg.connect(fresh.status(HOME)["readers"][0]["url"], autocommit=True) as reader:
+        until("its reader follows", lambda: reader.execute("SELECT to_regclass('alone')").fetchone()[0], 30)
+    remove(AWAY)
+    for name in (HOME, AWAY):
+        reboot(fresh, name)
+    assert [ties(HOME), ties(AWAY)] == [(True, "disabled_feed", "off"), (True, "feed", "on")]
+
+
+@pytest.mark.long
+def test_a_query_does_not_hold_up_a_failover(fresh):
+    with fresh.connect(HOME) as connection:
+        connection.execute("CREATE TABLE read ()")
+        connection.execute("ALTER SYSTEM SET max_standby_streaming_delay = -1")
+    fresh.spread("aurora-postgresql")
+    with contextlib.closing(fresh.connect(AWAY)) as report, fresh.connect(AWAY) as idle:
+        report.execute("BEGIN; TABLE read")
+        with fresh.connect(HOME) as connection:
+            connection.execute("DROP TABLE read")
+        until("replay waits", lambda: idle.execute("SELECT FROM pg_locks WHERE NOT granted").fetchall(), 30)
+        fresh.by_name[HOME].crash()
+        fresh.fail_over(AWAY)
+        until("the failover has ended", lambda: fresh.describe(AWAY)["Status"] == "available", 30)
+        assert idle.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
+
+
+@pytest.mark.long
+def test_a_secondary_is_reseeded_after_the_primary_has_logged_too_little(fresh):
+    fresh.spread("aurora-postgresql")
+    before = fresh.status(AWAY)["volume"]
+    for statements in [["SET wal_level = minimal", "SET max_wal_senders = 0"], ["RESET ALL"]]:
+        with fresh.connect(HOME) as connection:
+            for statement in statements:
+                connection.execute(f"ALTER SYSTEM {statement}")
+        reboot(fresh, HOME)
+    until("it has a new volume", lambda: fresh.status(AWAY)["volume"] != before, 60, context=fresh.context)
+    fresh.wait_primary(HOME)

@@ -246,6 +246,9 @@ package struct PostgresConfiguration: Sendable {
         }
         if forcesTLS { lines.append(Self.line("ssl", "on", "required by \(Self.forceTLS)")) }
         if tokenMethod != nil { lines.append(Self.line("ssl", "on", "IAM tokens are accepted only over TLS")) }
+        if replication?.remotes?.isEmpty == false {
+            lines.append(Self.line("ssl", "on", "other regions replicate only over TLS"))
+        }
         if replication?.isSecondary == true || replication?.remotes?.isEmpty == false {
             let reason = "a secondary cluster learns from the log that it must be reseeded"
             lines.append(Self.line("lc_messages", "C", reason))

@@ -12,7 +12,8 @@ extension PostgresEngine {
         ".history\": No such file",
     ]
 
-    /// Whether a standby's log line says that streaming can never resume: the WAL is gone, or was never its source's.
+    /// Whether a standby's log line says that streaming can never resume: the WAL is gone, was never its source's, or
+    /// lacks changes.
     ///
     /// Any client can get such words logged, but not at the start of a FATAL message.
     package static func endsStreaming(_ line: String) -> Bool {
@@ -22,6 +23,7 @@ extension PostgresEngine {
             return false
         }
         if severity == "FATAL" {
+            if message.hasPrefix("WAL was generated with "), message.contains("minimal") { return true }
             return streamFailures.contains(where: message.hasPrefix) && lastingCauses.contains { message.contains($0) }
         }
         let fork =

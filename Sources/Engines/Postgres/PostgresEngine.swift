@@ -100,6 +100,7 @@ package struct PostgresEngine: EngineAdapter {
         try writeOwn(
             PostgresConfiguration.identities(account: EngineAccount.nameOfProcess, superuser: settings.superuser),
             to: "\(settings.directory)/pg_ident.conf")
+        if isDetached { try writeOwn(Self.parting, to: partingFile) }
     }
 
     package func startPoint<P>(mustBeExact: Bool, _ find: () throws -> P) throws -> (found: P, obstacle: String?)? {
@@ -206,14 +207,6 @@ package struct PostgresEngine: EngineAdapter {
     var configurationFile: String { "\(settings.directory)/postgresql.conf" }
 
     /// Single-user mode has no networking and needs no password. The administrator may have been renamed in the backup.
-    ///
-    /// Subscriptions are disabled. Their slots are ahead of the copy, and may be in use: a source that is still running
-    /// would miss whatever the copy confirms. They also forget their slots' true names, or DROP SUBSCRIPTION would drop
-    /// the source's slot. Those of pglogical are not in a shared catalog, but their replication origins are. A worker
-    /// that does not find its origin exits before it connects.
-    ///
-    /// Archiving is turned off. The copy writes other WAL under names that its source uses, and would archive the first
-    /// such file before any client could prevent it. ALTER SYSTEM cannot run conditionally, so its file is appended to.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let statements = "\(settings.directory)/adoption.sql"
         let name = PostgresLink.identifier(settings.superuser)
@@ -227,27 +220,8 @@ package struct PostgresEngine: EngineAdapter {
             THEN RAISE WARNING 'the master user is left unchanged, because a prepared transaction locks it'; \
             ELSE ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'; END IF; END
             """
-        let endingArchiving = """
-            BEGIN IF pg_catalog.current_setting('archive_mode') <> 'off' \
-            THEN COPY (VALUES (''), ('archive_mode = off')) TO PROGRAM 'cat >>postgresql.auto.conf'; \
-            RAISE WARNING 'archive_mode is now off: give this cluster an archive of its own, then use ALTER SYSTEM'; \
-            END IF; END
-            """
-        // The id keeps the name unique in a copy of a copy.
-        let disabled = "pg_catalog.format('disabled_%s_%s', roident, roname)"
-        try writeOwn(
-            """
-            SET default_transaction_read_only = off
-            SET lock_timeout = '1s'
-            DO \(PostgresLink.literal(making))
-            DO \(PostgresLink.literal(enabling))
-            DO \(PostgresLink.literal(endingArchiving))
-            UPDATE pg_catalog.pg_subscription SET subenabled = false
-            UPDATE pg_catalog.pg_subscription SET subslotname = 'disabled_' || subslotname \
-            WHERE subslotname !~ '^disabled_'
-            UPDATE pg_catalog.pg_replication_origin SET roname = \(disabled) WHERE roname ~ '^pgl_'
-
-            """, to: statements)
+        let accounts = [making, enabling].map { "DO \(PostgresLink.literal($0))\n" }.joined()
+        try writeOwn(Self.parting + accounts, to: statements)
         return server(mount, statements: statements)
     }
 
@@ -283,10 +257,6 @@ package struct PostgresEngine: EngineAdapter {
         ]
         // io_uring would bypass the shim. I/O workers would hide scans from it, and send it no hints of what comes next.
         if isAtLeast(18) { own["io_method"] = "sync" }
-        if !statements.isEmpty {
-            own["statement_timeout"] = "0"
-            if isAtLeast(17) { own["transaction_timeout"] = "0" }
-        }
         if settings.isPassive == true { own.merge(EngineKind.postgres.passiveSettings) { $1 } }
         if isAudited { own.merge(PostgresActivity.settings) { $1 } }
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }
@@ -294,10 +264,11 @@ package struct PostgresEngine: EngineAdapter {
         let data = "\(mount.root)/\(dataDirectory)"
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         let isCopy = !statements.isEmpty || settings.isPassive == true
-        let standing = isCopy ? "copy" : settings.replication?.isPrimary != nil ? "global" : ""
+        let standing =
+            isCopy ? "copy" : isDetached ? "detached" : settings.replication?.isPrimary != nil ? "global" : ""
         var arguments = [
             "-c", PostgresStartScript.text(isAudited: isAudited), data, settings.binaries,
-            limits.joined(separator: " "), statements,
+            limits.joined(separator: " "), standing == "detached" ? partingFile : statements,
             configuration.resetsAlterSystem ? "reset" : "", standing, "-D", data,
         ]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }

@@ -112,9 +112,17 @@ package final class PostgresLink: EngineLink {
 
     package func settle() throws { try query("CHECKPOINT") }
 
-    package func lead() throws -> Promotion {
-        let row = try query(
-            "SELECT CASE WHEN pg_is_in_recovery() THEN pg_promote(true, 1) END, pg_is_in_recovery()")
+    /// A promotion first replays the remaining WAL, which `max_standby_streaming_delay` may let a query block for ever.
+    package func lead(isDetached: Bool) throws -> Promotion {
+        guard try query("SELECT pg_is_in_recovery()") == ["t"] else { return .done }
+        let hasMark = "SELECT size IS NOT NULL FROM pg_stat_file('\(PostgresStartScript.secondaryMark)', true)"
+        if isDetached, try query(hasMark) == ["t"] { return .needsRestart }
+        try query(
+            """
+            SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'
+                AND xact_start IS NOT NULL AND \(Self.isForeignSession) AND \(Self.replayAwaitsQuery)
+            """)
+        let row = try query("SELECT CASE WHEN pg_is_in_recovery() THEN pg_promote(true, 1) END, pg_is_in_recovery()")
         return row.last == "f" ? .done : .pending
     }
 
@@ -136,8 +144,7 @@ package final class PostgresLink: EngineLink {
                 EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'),
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
                 CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END,
-                EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
-                    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^Recovery(Conflict|ApplyDelay)'))
+                \(Self.replayAwaitsQuery) OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay')
             """)
         guard row.count == 6 else { throw EngineSilence("PostgreSQL did not report its replay position") }
         let dead: String? =
@@ -153,6 +160,11 @@ package final class PostgresLink: EngineLink {
         state.isHeldBack = row[5] == "t"
         return state
     }
+
+    private static let replayAwaitsQuery = """
+        EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+            AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict'))
+        """
 
     /// A condition on `pg_stat_activity` that leaves out the region's own sessions. Any user can take their name.
     package static let isForeignSession =

@@ -5,17 +5,34 @@
 ///
 /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
 /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` is `global` if the server may have been a
-/// secondary cluster's and `copy` if it runs on a copy of the files, and the rest are the server's arguments. `$3` to
-/// `$5` may be empty.
+/// secondary cluster's, `detached` if it was one and left its global cluster, and `copy` if it runs on a copy of the
+/// files. The rest are the server's arguments. `$3` to `$5` may be empty.
 enum PostgresStartScript {
     /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
     static let awaitsCheckpoint: Int32 = 75
+    /// A file in the data directory of every server that has been a secondary cluster's, until it is detached.
+    static let secondaryMark = "was_secondary"
 
     /// - Parameter isAudited: whether to load pgaudit
     static func text(isAudited: Bool) -> String {
         let steps = [readControlFile, dropLeftovers, resetSettings, chooseRecovery, chooseLimits, pinRecovery]
-        return (steps + (isAudited ? [loadAuditing] : []) + [start]).joined(separator: "\n")
+        return (["run() {"] + steps + (isAudited ? [loadAuditing] : []) + [start, "}", main]).joined(separator: "\n")
     }
+
+    /// A detached secondary is a copy of a cluster that may still be running, so it must not even briefly use that
+    /// cluster's archive or subscriptions. It is therefore promoted in single-user mode, where the statements end them.
+    /// That is repeated until it has succeeded once.
+    private static let main = """
+        mark=$0/\(secondaryMark)
+        [ "$5" != global ] || [ ! -e "$0/standby.signal" ] || : >"$mark"
+        if [ "$5" = detached ]; then
+            [ ! -e "$mark" ] || { rm -f "$0/standby.signal" && (run "$@") >/dev/null && rm "$mark"; } || exit
+            binaries=$1 limits=$2 reset=$4
+            shift 5
+            set -- "$binaries" "$limits" '' "$reset" global "$@"
+        fi
+        run "$@"
+        """
 
     /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
     /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
@@ -41,7 +58,7 @@ enum PostgresStartScript {
         if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
         """
 
-    /// Archiving stays off if it was turned off, because the archive may be another cluster's: see `adoption`.
+    /// Archiving stays off if it was turned off, because the archive may be another cluster's: see `parting`.
     private static let resetSettings = """
         kept="^archive_mode = '?off'?$"
         if [ -n "$reset" ] && grep -Evqs "$kept" "$altered"; then
@@ -55,12 +72,14 @@ enum PostgresStartScript {
     /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
     ///
     /// For a while after a switchover, a secondary's pg_control still names the old timeline. Crash recovery of a copy
-    /// would end there and lose the later commits. Archive recovery follows the history files in pg_wal instead.
+    /// would end there and lose the later commits. Archive recovery follows the history files in pg_wal instead. It also
+    /// begins a new timeline, as a detached secondary's readers expect of a promotion.
     private static let chooseRecovery = """
         case $facts in
             *'in archive recovery'* | *'shut down in recovery'*)
                 [ "$standing" != global ] || : >"$0/standby.signal"
-                if [ "$standing" = copy ] && ls "$0"/pg_wal/*.history >/dev/null 2>&1; then
+                if [ "$standing" = detached ] ||
+                    { [ "$standing" = copy ] && ls "$0"/pg_wal/*.history >/dev/null 2>&1; }; then
                     : >"$0/recovery.signal" || exit
                     set -- "$@" -c hot_standby=off -c recovery_min_apply_delay=0
                 fi ;;
@@ -119,6 +138,7 @@ enum PostgresStartScript {
     /// In single-user mode, the settings may name a synchronous standby, but none exists.
     private static let start = """
         [ -n "$statements" ] || exec "$postgres" "$@"
-        exec "$postgres" --single -c exit_on_error=on -c synchronous_commit=local "$@" template0 <"$statements"
+        exec "$postgres" --single -c exit_on_error=on -c synchronous_commit=local "$@" -c statement_timeout=0 \
+            template0 <"$statements"
         """
 }

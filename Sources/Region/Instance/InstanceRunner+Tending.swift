@@ -141,7 +141,7 @@ extension InstanceRunner {
     /// Promotes an engine that replicated from another region, and returns whether it accepts writes yet. Waits at most
     /// a second.
     private func lead(_ link: any EngineLink) throws -> Bool {
-        let promotion = try link.lead()
+        let promotion = try link.lead(isDetached: engine.settings.replication?.isDetached == true)
         if promotion == .needsRestart { restartEngine("restarting: this is now the primary cluster") }
         return promotion == .done
     }
@@ -235,7 +235,10 @@ extension InstanceRunner {
     /// A cluster that is about to hand over to another region reports only its final position, which its successor must
     /// reach.
     private func notePosition(_ found: ReplicaState) {
-        let isFollowing = engine.settings.replication?.source != nil
+        let replication = engine.settings.replication
+        // A cluster that has become the primary keeps its position until it is promoted.
+        guard replication?.isPrimary != true else { return }
+        let isFollowing = replication?.source != nil
         state.withLock { state in
             let position = isFollowing || found.isAtEnd ? found.position : nil
             if position != state.tending.position { state.tending.moved = .now }
@@ -301,18 +304,25 @@ extension InstanceRunner {
             restartEngine("restarting: \(divergence)")
         } else if let dead = found.dead {
             restartEngine("restarting: \(dead)")
-        } else if engine.settings.engine == .postgres, !found.isReceiving,
-            tending.moved.duration(to: .now) > Self.deafPatience,
-            let said = LogFile.tellingLine(of: engine.logFile, from: tending.logBytes),
-            PostgresEngine.endsStreaming(said), let source = engine.settings.replication?.source,
-            Ports.isListening(source.port, host: source.host)
+        } else if !found.isReceiving, tending.moved.duration(to: .now) > Self.deafPatience, let said = endOfStreaming()
         {
-            // Only while the primary is reachable: this may be the last copy.
             fillAnew(process, said)
         }
     }
 
-    private func fillAnew(_ process: ChildProcess, _ said: String) {
+    /// The line of a PostgreSQL secondary's log which says that it can never replicate again. Nil unless the primary is
+    /// reachable, because this may be the last copy.
+    func endOfStreaming() -> String? {
+        guard isSecondary, engine.settings.engine == .postgres,
+            let said = LogFile.tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }),
+            PostgresEngine.endsStreaming(said), let source = engine.settings.replication?.source,
+            Ports.isListening(source.port, host: source.host)
+        else { return nil }
+        return said
+    }
+
+    /// - Parameter process: nil if the engine has exited
+    func fillAnew(_ process: ChildProcess?, _ said: String) {
         logger.notice(
             "a secondary cluster can no longer replicate", metadata: ["instance": "\(role.id)", "reason": "\(said)"])
         state.withLock { state in
@@ -320,7 +330,7 @@ extension InstanceRunner {
             state.tending.isRestarting = true
             state.reason = "rebuilding from the primary cluster: \(said)"
         }
-        process.signal(SIGKILL)
+        process?.signal(SIGKILL)
     }
 
     func mountAnew(_ process: ChildProcess, _ reason: String) {

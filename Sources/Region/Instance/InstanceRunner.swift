@@ -561,6 +561,7 @@ package final class InstanceRunner: Sendable {
             countAnsweringNodes()
             throw ReaderWaits(description: obstacle)
         }
+        if exit == .code(1), let said = endOfStreaming() { fillAnew(nil, said) }
         // Report the exit first. A failover need not wait for the remaining processes, because they get fenced.
         let end = noteEnd(exit)
         if engine.needsRecovery(root: attachment.root, after: exit) { driver?.noteEngineCrash() }

@@ -219,6 +219,7 @@ extension RegionSetup {
             hasReaders: members.count > 1 || global?.isShared == true,
             serverNumber: offset + record.number, minimums: minimums)
         replication.isPrimary = isWriter ? global?.isPrimary : nil
+        replication.isDetached = isWriter ? global?.isDetached : nil
         replication.remotes = global.map(remotes)
         return replication
     }
