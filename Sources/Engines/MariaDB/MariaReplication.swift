@@ -48,6 +48,7 @@ package struct MariaReplication: Sendable {
                 [replicaStatements]
             } else if settings.isSecondary {
                 [readersAccount, replicaStatements, secondaryStatements]
+                    + (settings.source == nil ? [] : [Self.disablingEvents])
             } else {
                 [readersAccount, writerStatements] + (settings.hasReaders ? [start] : [])
             }
@@ -105,17 +106,20 @@ package struct MariaReplication: Sendable {
     /// The domain is for statements that clients cause to be logged (`GTIDPosition`). Anything that recovery logged
     /// earlier stays in the primary cluster's domain, and the primary then refuses that position, so no statement is
     /// applied twice. The privilege is for `MariaSecondary`, which cannot write to any table.
-    ///
-    /// A one-time event that is preserved leaves no trace in the binlog when it runs, so a promotion would repeat it.
-    /// It gets the status of the events that arrive by replication.
     private var secondaryStatements: String {
         """
         SET GLOBAL gtid_domain_id = \(GTIDPosition.firstIdleDomain) + CAST(RAND() * 250000000 AS UNSIGNED);
         GRANT READ_ONLY ADMIN ON *.* TO \(link);
+        """
+    }
+
+    /// A one-time event that is preserved leaves no trace in the binlog when it runs, so a promotion would repeat it.
+    /// It gets the status of the events that arrive by replication. A primary that is handing over keeps its own: they
+    /// run nowhere else until a replicated ALTER EVENT enables them there.
+    private static let disablingEvents = """
         UPDATE mysql.event SET status = 'SLAVESIDE_DISABLED', modified = modified \
         WHERE status = 'ENABLED' AND execute_at IS NOT NULL AND on_completion = 'PRESERVE';
         """
-    }
 
     /// The statement that points a reader at its writer.
     ///
