@@ -135,7 +135,8 @@ package final class PostgresLink: EngineLink {
         hasDroppedSlots = true
     }
 
-    /// A master user without SUPERUSER sees only whether there is a WAL receiver, not its status.
+    /// A master user without SUPERUSER sees only whether there is a WAL receiver, not its status or what replay waits
+    /// for. While there is one, replay is assumed to have a reason.
     package func replicaState() throws -> ReplicaState {
         let row = try query(
             """
@@ -145,6 +146,7 @@ package final class PostgresLink: EngineLink {
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
                 CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END,
                 \(Self.replayAwaitsQuery) OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay')
+                    OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status IS NULL)
             """)
         guard row.count == 6 else { throw EngineSilence("PostgreSQL did not report its replay position") }
         let dead: String? =
