@@ -15,15 +15,25 @@ package struct GlobalPart: Codable, Hashable, Sendable {
     /// Identifies the latest failover that may have lost writes. A secondary cluster with data from before it may have
     /// diverged, and is refilled.
     package var lossTerm: Int
-    /// True if it has left its global cluster. The region records that only for a former secondary, which unlike the
-    /// target of a failover does not replace the cluster that it is a copy of.
-    package var isDetached: Bool?
+    /// The global cluster's id. Nil if the cluster has left it, or if written by an older version.
+    package var globalCluster: String?
+    /// True if it stopped being a secondary by leaving. Unlike the target of a failover, it has then not replaced the
+    /// cluster that it is a copy of. See `noteDetachment`.
+    package private(set) var isDetached: Bool?
 
     package init(isPrimary: Bool, source: GlobalSource? = nil, followers: [String] = [], lossTerm: Int = 0) {
         self.isPrimary = isPrimary
         self.source = source
         self.followers = followers
         self.lossTerm = lossTerm
+    }
+
+    /// Derives `isDetached` from the cluster's previous role. It lasts until the cluster is next demoted, because the
+    /// engine may not have acted on it yet.
+    package mutating func noteDetachment(after old: GlobalPart?) {
+        guard isPrimary, let old else { return }
+        let hasLeft = globalCluster == nil || old.globalCluster.map { $0 != globalCluster } == true
+        isDetached = old.isPrimary ? old.isDetached : hasLeft ? true : nil
     }
 
     /// Whether another region depends on receiving every write made here.

@@ -209,6 +209,18 @@ def test_a_clone_waits_for_no_standby_and_leaves_subscriptions_to_its_source(reg
 
 
 @pytest.mark.long
+def test_a_clone_runs_no_subscription_that_a_prepared_transaction_locks(make_region):
+    region = make_region(arguments=["--no-api", "--set", "max_prepared_transactions=1"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)")
+        connection.execute("BEGIN; ALTER SUBSCRIPTION feed ENABLE; PREPARE TRANSACTION 'forgotten'")
+    with psycopg.connect(json.loads(region.command("clone", "spare", "--json", timeout=60).stdout)["url"]) as connection:
+        assert connection.execute("SHOW max_logical_replication_workers").fetchone() == ("0",)
+    region.down()
+
+
+@pytest.mark.long
 def test_a_clone_ignores_a_timeout_while_it_is_set_up(own):
     with own.connect() as connection:
         connection.execute("ALTER SYSTEM SET statement_timeout = 1")

@@ -554,13 +554,13 @@ def test_only_a_detached_secondary_gives_up_the_archive_and_the_subscriptions(fr
     with fresh.connect(HOME) as connection:
         for statement in [
             TABLE, "CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)",
-            "ALTER SUBSCRIPTION feed ENABLE", "ALTER SYSTEM SET archive_mode = on", "ALTER SYSTEM SET archive_command = 'true'",
+            "ALTER SUBSCRIPTION feed ENABLE", "ALTER SYSTEM SET archive_mode = always", "ALTER SYSTEM SET archive_command = 'true'",
         ]:
             connection.execute(statement)
     fresh.spread("aurora-postgresql")
     fresh.add_instance(HOME, 2, "aurora-postgresql")
     fresh.switch_over(AWAY)
-    assert ties(AWAY) == (True, "feed", "on")
+    assert ties(AWAY) == (True, "feed", "always")
     committer = fresh.commit()
     committer.stop()
     fresh.wait_same()
@@ -572,10 +572,11 @@ def test_only_a_detached_secondary_gives_up_the_archive_and_the_subscriptions(fr
         connection.execute("ALTER SUBSCRIPTION feed ENABLE; CREATE TABLE alone ()")
     with psycopg.connect(fresh.status(HOME)["readers"][0]["url"], autocommit=True) as reader:
         until("its reader follows", lambda: reader.execute("SELECT to_regclass('alone')").fetchone()[0], 30)
+        assert reader.execute("SHOW archive_mode").fetchone() == ("off",)
     remove(AWAY)
     for name in (HOME, AWAY):
         reboot(fresh, name)
-    assert [ties(HOME), ties(AWAY)] == [(True, "disabled_feed", "off"), (True, "feed", "on")]
+    assert [ties(HOME), ties(AWAY)] == [(True, "disabled_feed", "off"), (True, "feed", "always")]
 
 
 @pytest.mark.long

@@ -154,6 +154,7 @@ package actor GlobalReconciler {
         var part = GlobalPart(
             isPrimary: isPrimary && !global.isHandingOver, source: isPrimary ? nil : await link.source(of: global),
             followers: global.followers(of: account.region), lossTerm: global.lossTerm)
+        part.globalCluster = global.id
         part.otherMembers = global.members.count { $0.region != account.region }
         return part
     }
@@ -202,9 +203,8 @@ package actor GlobalReconciler {
     /// This fails for a secondary that has no complete copy. Its removal is accepted all the same, because a member
     /// cannot be deleted. The attempt is repeated, unless the cluster was never created and so can never get a copy.
     private func detach(_ cluster: ClusterRecord) async throws {
-        var part = GlobalPart(isPrimary: true, lossTerm: keeper.state.globalCluster(of: cluster)?.lossTerm ?? 0)
-        part.isDetached = true
-        do { try await tell(part, to: cluster) } catch {
+        let lossTerm = keeper.state.globalCluster(of: cluster)?.lossTerm ?? 0
+        do { try await tell(GlobalPart(isPrimary: true, lossTerm: lossTerm), to: cluster) } catch {
             let event = EventKind.detachFailed("\(error)")
             try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account) }
             guard cluster.needsPrimary else { throw error }

@@ -257,6 +257,8 @@ package struct PostgresEngine: EngineAdapter {
         ]
         // io_uring would bypass the shim. I/O workers would hide scans from it, and send it no hints of what comes next.
         if isAtLeast(18) { own["io_method"] = "sync" }
+        // With `always`, a reader would keep the archive that its writer has given up: see `parting`.
+        if settings.replication?.isReader == true { own["archive_mode"] = "off" }
         if settings.isPassive == true { own.merge(EngineKind.postgres.passiveSettings) { $1 } }
         if isAudited { own.merge(PostgresActivity.settings) { $1 } }
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }

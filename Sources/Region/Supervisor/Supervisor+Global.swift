@@ -58,7 +58,7 @@ extension Supervisor {
         guard var part = command.global else { throw Self.unclear }
         let cluster = try cluster(id)
         let known = try setup.globalPart(of: cluster)
-        if known?.isPrimary != false { part.isDetached = part.isDetached == true ? known?.isDetached : nil }
+        part.noteDetachment(after: known)
         if part.isPrimary, known?.isPrimary == false, cluster.state == .creating {
             // Without a former copy it would begin with an empty database, and the other regions would copy that.
             guard try setup.metadata.fallBack(id) else {

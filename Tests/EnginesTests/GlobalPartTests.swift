@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Engines
+import Testing
+
+@Suite struct GlobalPartTests {
+    /// Whether a cluster counts as detached after these roles.
+    private func isDetached(after roles: (isPrimary: Bool, globalCluster: String?)...) -> Bool {
+        let last = roles.reduce(nil as GlobalPart?) { old, role in
+            var part = GlobalPart(isPrimary: role.isPrimary)
+            part.globalCluster = role.globalCluster
+            part.noteDetachment(after: old)
+            return part
+        }
+        return last?.isDetached == true
+    }
+
+    @Test func `a secondary that leaves is detached, also if it founds another global cluster`() {
+        #expect(isDetached(after: (false, "a"), (true, nil)))
+        #expect(isDetached(after: (false, "a"), (true, nil), (true, "b")))
+        #expect(isDetached(after: (false, "a"), (true, "b")))
+    }
+
+    @Test func `a cluster that has replaced its primary is not detached`() {
+        #expect(!isDetached(after: (false, "a"), (true, "a")))
+        #expect(!isDetached(after: (false, "a"), (true, "a"), (true, nil)))
+        #expect(!isDetached(after: (false, "a"), (true, "b"), (false, "b"), (true, "b")))
+        #expect(!isDetached(after: (false, nil), (true, "a")), "the older version recorded no id")
+    }
+}
