@@ -765,3 +765,66 @@ def test_a_failed_stat_does_not_make_a_host_the_supervisor(make_region):
         process.terminate()
     machines.region.down()
     assert not (host.directory / "metadata.sqlite").exists()
+
+
+def wait_cluster(rds, status):
+    until(f"the cluster is {status}", lambda: rds.describe_db_clusters()["DBClusters"][0]["Status"] == status, 60)
+
+
+@pytest.mark.long
+def test_a_restarted_host_admits_nobody_by_its_saved_rules(make_region):
+    machines = Machines(make_region, "--take-over-after", "10m")
+    region, host = machines.region, machines.by_zone["c"]
+    cluster = region.cluster()
+
+    def admits():
+        with contextlib.suppress(psycopg.OperationalError):
+            psycopg.connect(cluster["machineURLs"][0], host=ADDRESSES["c"], port=cluster["port"], connect_timeout=2).close()
+            return True
+    until("the host serves clients", admits)
+    machines.kill("c")
+    kill(region.supervisor(), signal.SIGSTOP)
+    try:
+        machines.start("c")
+        assert "endpoint" not in [process["role"] for process in host.status()["processes"]] and not admits()
+    finally:
+        kill(region.supervisor(), signal.SIGCONT)
+    until("it serves them again", admits)
+
+
+@pytest.mark.long
+def test_a_stopped_cluster_takes_no_commit_on_an_unreachable_host(make_region):
+    machines = Machines(make_region)
+    region, rds = machines.region, machines.region.aws()
+    region.command("instance", "add", "far", "--az", "c")
+    region.command("instance", "remove", "demo-1")
+    until("the API has only the new writer", lambda: [
+        (i["DBInstanceIdentifier"], i["DBInstanceStatus"]) for i in rds.describe_db_instances()["DBInstances"]] == [("far", "available")])
+    wait_cluster(rds, "available")
+    agent = machines.by_zone["c"].supervisor()
+    with contextlib.closing(region.connect()) as connection:
+        kill(agent, signal.SIGSTOP)
+        try:
+            region.wait_nodes("down", ["c1", "c2"])
+            connection.execute("CREATE TABLE before ()")
+            rds.stop_db_cluster(DBClusterIdentifier="demo")
+            wait_cluster(rds, "stopped")
+            with pytest.raises(psycopg.DatabaseError):
+                connection.execute("CREATE TABLE after ()")
+        finally:
+            kill(agent, signal.SIGCONT)
+
+
+@pytest.mark.long
+def test_a_cluster_starts_without_a_reader_in_a_lost_zone(make_region):
+    machines = Machines(make_region)
+    region, rds = machines.region, machines.region.aws()
+    region.command("instance", "add", "far", "--az", "c")
+    until("the API has both instances", lambda: [i["DBInstanceStatus"] for i in rds.describe_db_instances()["DBInstances"]] == ["available"] * 2)
+    rds.stop_db_cluster(DBClusterIdentifier="demo")
+    wait_cluster(rds, "stopped")
+    machines.kill("c")
+    rds.start_db_cluster(DBClusterIdentifier="demo")
+    wait_cluster(rds, "available")
+    machines.start("c")
+    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="far", WaiterConfig={"Delay": 0.2, "MaxAttempts": 300})

@@ -132,6 +132,8 @@ package struct ObservedCluster: Sendable {
     package var isLocked = false
     /// Whether no writer is running or meant to run.
     package var isStopped = false
+    /// The letters of the zones that can run no instance now.
+    package var downZones: [String] = []
     /// Whether it listens where other machines may reach it.
     package var isPublic = false
     /// The clients that the endpoints admit; nil allows all.

@@ -66,6 +66,13 @@ extension Reconciler {
         keeper.state.isWriter(instance, of: cluster)
     }
 
+    /// A reader in a lost zone does not: a cluster that is `starting` refuses nearly every request.
+    func holdsUpStart(_ instance: InstanceRecord, of cluster: ClusterRecord, _ found: ObservedCluster?) -> Bool {
+        if [.available, .incompatibleParameters].contains(instance.status) { return false }
+        guard let found, let zone = found.instance(instance.planeID)?.zone else { return true }
+        return isWriter(instance, cluster) || !found.downZones.contains(zone)
+    }
+
     private func others(of instance: InstanceRecord) -> [InstanceRecord] {
         keeper.state.members(of: instance.cluster).filter { $0.id != instance.id }
     }

@@ -269,7 +269,7 @@ package actor Reconciler {
             try await settle(cluster, .stopped, .clusterStopped) {
                 $0.automaticRestart = Timestamp(seconds: Timestamp.now.seconds + Self.stoppedSecondsMax)
             }
-        case .starting where members.allSatisfy { [.available, .incompatibleParameters].contains($0.status) }:
+        case .starting where !members.contains { holdsUpStart($0, of: cluster, found) }:
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
         case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
             try await startByItself(cluster)

@@ -24,9 +24,12 @@ extension HostAgent {
         var isHeartbeatUnsaved = false
 
         init(_ invitation: Invitation, in directory: DataDirectory) throws {
+            var saved: Heartbeat = (try? ConfigurationFile.load(directory.heartbeat)) ?? Heartbeat()
+            // Its rules may admit clients that a security group has since shut out.
+            saved.topology = Heartbeat().topology
             succession = Succession(
                 zone: invitation.zone, address: "\(invitation.address)", term: try TermStore(directory).load(),
-                heartbeat: (try? ConfigurationFile.load(directory.heartbeat)) ?? Heartbeat())
+                heartbeat: saved)
         }
 
         func report(_ zone: String) -> StatusReport.Host {
@@ -150,7 +153,7 @@ extension HostAgent {
     }
 
     /// Starts the endpoint process once this machine has an open endpoint.
-    func serveEndpoints() throws {
+    private func serveEndpoints() throws {
         let endpoints = standing.withLock { $0.succession.heartbeat.topology.clusters.flatMap(\.endpoints) }
         guard endpoints.contains(where: { $0.isShut != true }) else { return }
         let role = EndpointConfiguration.role

@@ -168,7 +168,6 @@ package final class HostAgent: Sendable {
             keep(storage)
         }
         startThread("metadata") { [self] in readCopy() }
-        try serveEndpoints()
         let local = try AdminServer(path: directory.regionSocket) { [self] request, _ in try answerOwner(request) }
         let remote = try AdminServer(at: invitation.address, context, peer: HostLine.supervisor) {
             [self] request, emit in try answer(request, emit: emit)

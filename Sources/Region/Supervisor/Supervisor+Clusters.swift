@@ -359,14 +359,19 @@ extension Supervisor {
             retired.withLock { _ = $0.insert(id) }
             guard try machine(ofZone: record.zone).activity(of: id, without: []).isEmpty else { return }
         }
-        // A writer on an unreachable machine has not stopped. Unless fenced, it could commit after a final backup.
-        if let host = hosts[record.zone], host.contact == nil, let cluster = try setup.metadata.cluster(record.cluster),
-            cluster.writer == id, cluster.state == .available
-        {
-            logger.notice("fencing a removed writer whose machine is unreachable", metadata: ["instance": "\(id)"])
-            _ = try? backups.recover(cluster.volume)
-        }
+        try fenceIfUnreachable(record)
         try forgetIfGone(record)
+    }
+
+    /// A writer on an unreachable machine cannot be told to stop. Unless fenced, it could commit to a cluster that
+    /// counts as stopped, or after a final backup.
+    func fenceIfUnreachable(_ record: InstanceRecord) throws {
+        guard !record.isRunning, let host = hosts[record.zone], host.contact == nil,
+            let cluster = try setup.metadata.cluster(record.cluster), cluster.writer == record.id,
+            cluster.state == .available
+        else { return }
+        logger.notice("fencing a stopped writer whose machine is unreachable", metadata: ["instance": "\(record.id)"])
+        _ = try? backups.recover(cluster.volume)
     }
 
     /// Finishes the removals that nobody repeats, because the command or the last supervisor was interrupted.

@@ -97,6 +97,9 @@ extension Supervisor {
                 throw RegionError("the client has disconnected", remedy: "request the cluster again")
             }
             reply.host = try commandLock.withLock { _ in try perform(command, content) }
+            if command.isRunning == false, let record = try setup.metadata.instance(command.instance) {
+                try fenceIfUnreachable(record)
+            }
         }
         return reply
     }

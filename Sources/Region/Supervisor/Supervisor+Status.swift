@@ -35,6 +35,8 @@ extension Supervisor {
             if !isBrief { report.misrouting = MachineNetwork.misrouting(from: address.host, to: peers) }
         }
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
+        let downZones = RegionDefaults.zones.filter(isDown(zone:))
+        if !downZones.isEmpty { report.downZones = downZones }
         let leftDown = setup.leftDown(of: known)
         if !leftDown.isEmpty { report.leftDown = leftDown }
         if !isBrief { report.nodesNeeded = nodesNeeded(nodeRecords, answers) }

@@ -56,6 +56,7 @@ struct LocalDataPlane: DataPlane {
             observed.hasFallback = cluster.hasFallback ?? false
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == .locked
+            observed.downZones = report.downZones ?? []
             observed.isStopped = cluster.status == .stopped
             observed.isPublic = report.network != nil || report.servesAtMachines == true
             observed.allowed = cluster.allowed
