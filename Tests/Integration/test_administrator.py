@@ -237,7 +237,8 @@ def test_a_snapshot_with_a_fatal_setting_can_be_restored(own):
         connection.execute("ALTER SYSTEM SET shared_preload_libraries = misspelt")
     own.command("backup", "create", "flawed")
     restore = ["backup", "restore", "rescue", "--snapshot", "flawed", "--json", "--set"]
-    assert "fsync must stay on" in own.command(*restore, "fsync=off", check=False).stderr
+    for setting, refusal in [("fsync=off", "must stay on"), ("shared_bufers=1GB", "no setting shared_bufers")]:
+        assert refusal in own.command(*restore, setting, check=False).stderr
     url = json.loads(own.command(*restore, "borealis.reset_alter_system=on", timeout=60).stdout)["url"]
     with psycopg.connect(url) as connection:
         assert connection.execute("TABLE kept").fetchall() == [(1,)]

@@ -139,7 +139,7 @@ extension Supervisor {
                 "the request for \(id) is incomplete", remedy: "use the same borealis version on both sides")
         }
         let installed = try setup.installed(engine, note.map(\.majorVersion) ?? command.majorVersion)
-        let assigned = try (command.assignments ?? []).map(engine.parseSetting).map { ($0.name, $0.value) }
+        let assigned = try Self.settings(command.assignments ?? [], for: engine, installed)
         let masterKey = note?.dataKey.masterKey
         try checkKeys([command.masterKey, masterKey])
         // A node replacement covers only the clusters that exist at the time.
@@ -157,6 +157,18 @@ extension Supervisor {
             settings: (note?.settings ?? [:]).merging(assigned) { $1 })
         CrashPoint.pass("cluster-inserted")
         return cluster
+    }
+
+    /// A cluster with a misspelt setting would never start. Those with a dot belong to extensions, or are ours.
+    private static func settings(_ assignments: [String], for engine: EngineKind, _ installed: InstalledEngine) throws
+        -> [(String, String)]
+    {
+        try assignments.map(engine.parseSetting).map { name, value in
+            if engine == .postgres, !name.contains("."), PostgresEngine.lacks(setting: name, in: installed) {
+                throw RegionError("PostgreSQL has no setting \(name)", remedy: "correct --set \(name)")
+            }
+            return (name, value)
+        }
     }
 
     /// The cluster to delete, or nil if it is already deleted.
