@@ -82,7 +82,7 @@ struct EventKind: Sendable {
         EventKind(
             "0069", "failover",
             "The writer \(writer) cannot be deleted until a reader can take over. Fix a reader's incompatible "
-                + "parameters and reboot it, or delete the readers.")
+                + "parameters and reboot it, add a reader in a zone that is up, or delete the readers.")
     }
 
     static func failoverStarted(to name: String, crossesZones: Bool) -> EventKind {

@@ -36,11 +36,10 @@ extension RDSService {
             try checkAvailable(record)
             // A snapshot or copy in progress would get the data from after the backtrack.
             guard !state.isInUse(record) else { throw refuse("a snapshot, clone or restore of it is in progress") }
-            let members = state.members(of: record.id)
-            guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
+            guard state.hasSettledMembers(record) else {
                 throw refuse("it must have at least one DB instance, and all of them must be available")
             }
-            let hasBinlog = members.contains {
+            let hasBinlog = state.members(of: record.id).contains {
                 MariaConfiguration(overrides: InstanceSettings($0, record, state).wanted).hasBinlog
             }
             guard !hasBinlog || input.boolean("Force") == true else {

@@ -71,13 +71,13 @@ extension RDSService {
 
     private func stopCluster(_ input: Input) async throws -> AWSValue {
         try await turn(input, from: .available, to: .stopping) { state, id in
-            if let record = state.clusters[id] { try checkAlone(record, in: state) }
-            let members = state.members(of: id)
-            guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
+            let record = try cluster(id, in: state)
+            try checkAlone(record, in: state)
+            guard state.hasSettledMembers(record) else {
                 throw invalidInstance(
                     "DbCluster \(id) must have at least one instance, and all of them must be available.")
             }
-            for member in members {
+            for member in state.members(of: id) {
                 state.instances[member.id]?.status = .stopping
                 state.instances[member.id]?.generation += 1
             }
@@ -108,7 +108,7 @@ extension RDSService {
             }
             let target = try wanted.map { try failoverTarget($0, of: record, in: state) }
             let readers = state.members(of: record.id).filter { !state.isWriter($0, of: record) }
-            guard readers.contains(where: { $0.status == .available }) else {
+            guard readers.contains(where: \.isUsable) else {
                 throw invalidCluster("Cluster \(record.id) cannot be failed over, it has no available Aurora Replica.")
             }
             record.status = .failingOver
@@ -126,9 +126,8 @@ extension RDSService {
         guard target.cluster == cluster.id, !state.isWriter(target, of: cluster) else {
             throw invalidInstance("The instance \(target.id) is not an Aurora Replica of the cluster \(cluster.id).")
         }
-        guard target.status == .available else {
-            throw invalidInstance(
-                "The instance \(target.id) is not in available state: it is \(target.status.rawValue).")
+        guard target.isUsable else {
+            throw invalidInstance("The instance \(target.id) is not in available state: it is \(target.condition).")
         }
         return target
     }

@@ -55,12 +55,14 @@ extension RDSService {
             guard (try? instance(id, in: state)) == nil, !unadopted.contains(id) else {
                 throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
             }
+            let members = state.members(of: cluster.id)
+            // Only a new instance can end a start for which all others wait for their zone.
             guard
                 [.creating, .available, .modifying, .renaming, .resettingMasterCredentials].contains(cluster.status)
+                    || cluster.status == .starting && members.allSatisfy({ $0.isZoneDown == true })
             else {
                 throw invalidCluster("The DB cluster \(cluster.id) is not available: it is \(cluster.status.rawValue).")
             }
-            let members = state.members(of: cluster.id)
             try checkRoom(for: cluster, members, binaries: offer.binaries, in: state)
             var record = InstanceRecord(
                 id: id, planeID: state.planeID(for: id, taken: state.instances.values.map(\.planeID)),

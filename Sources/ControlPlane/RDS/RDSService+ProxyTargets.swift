@@ -124,12 +124,12 @@ extension RDSService {
             ]
         case (_, .available) where proxy.registration != nil:
             ["State": "REGISTERING", "Description": "The target is being registered."]
-        case (_, .available): ["State": "AVAILABLE"]
+        case (_, .available) where instance.isUsable: ["State": "AVAILABLE"]
         case (_, .creating): ["State": "REGISTERING", "Description": "The instance is being created."]
         default:
             [
                 "State": "UNAVAILABLE", "Reason": "UNREACHABLE",
-                "Description": .string("The instance is \(instance.status.rawValue)."),
+                "Description": .string("The instance is \(instance.condition)."),
             ]
         }
     }

@@ -29,8 +29,7 @@ extension RDSService {
                 "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.")
         }
         try checkAlone(cluster, in: state)
-        let members = state.members(of: cluster.id)
-        guard !members.isEmpty, members.allSatisfy({ $0.status == .available }), !state.isInUse(cluster) else {
+        guard state.hasSettledMembers(cluster), !state.isInUse(cluster) else {
             throw invalidCluster(
                 "The DB cluster \(cluster.id) can be upgraded only if it has DB instances, all of them are available, "
                     + "and no snapshot, clone or restore of it is in progress.")
@@ -40,7 +39,8 @@ extension RDSService {
             id: UUID().uuidString.lowercased(), majorVersion: to, engineVersion: offer.version,
             clusterGroup: try group(.cluster, clusterGroup, replacing: [cluster.parameterGroup], offer, in: state),
             instanceGroup: try group(
-                .instance, instanceGroup, replacing: members.map(\.parameterGroup), offer, in: state))
+                .instance, instanceGroup, replacing: state.members(of: cluster.id).map(\.parameterGroup), offer,
+                in: state))
     }
 
     /// The parameter group for after an upgrade. A custom group is never replaced by the default one unasked.

@@ -197,11 +197,18 @@ package struct InstanceRecord: StateRecord {
     package var isRecovering: Bool?
     /// Whether the instance was paused when last observed; nil means false.
     package var isPaused: Bool?
+    /// Whether its zone was down when last observed; nil means false. Its status does not change meanwhile.
+    package var isZoneDown: Bool?
     /// When its deletion was asked for.
     package var deleted: Timestamp?
 }
 
 extension InstanceRecord {
+    /// Whether it can serve clients, and take over from a writer.
+    var isUsable: Bool { status == .available && isZoneDown != true }
+    /// Completes "it is …".
+    var condition: String { isZoneDown == true ? "in a zone that is down" : status.rawValue }
+
     func isOlder(than other: InstanceRecord) -> Bool { (created, id) < (other.created, other.id) }
 
     /// Whether the instance is believed to have a process that can be queried.

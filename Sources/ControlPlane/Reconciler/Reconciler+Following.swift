@@ -22,7 +22,7 @@ extension Reconciler {
             }
             state.noteFailover(of: record, found, account)
             if let offer { state.compare(with: found, record, offer, account) }
-            for instance in found.instances { state.follow(instance, account) }
+            for instance in found.instances { state.follow(instance, downZones: found.downZones, account) }
         }
     }
 }
@@ -67,11 +67,12 @@ extension DesiredState {
         }
     }
 
-    fileprivate mutating func follow(_ found: ObservedCluster.Instance, _ account: Account) {
+    fileprivate mutating func follow(_ found: ObservedCluster.Instance, downZones: [String], _ account: Account) {
         guard let known = instances.values.first(where: { $0.planeID == found.id }) else { return }
         instances[known.id]?.host = found.host.isEmpty ? nil : found.host
         instances[known.id]?.port = found.port
         if let zone = account.zone(found.zone) { instances[known.id]?.zone = zone }
+        instances[known.id]?.isZoneDown = downZones.contains(found.zone) ? true : nil
         notePause(of: known, found, account)
         noteRestart(of: known, found, account)
     }

@@ -66,13 +66,6 @@ extension Reconciler {
         keeper.state.isWriter(instance, of: cluster)
     }
 
-    /// A reader in a lost zone does not: a cluster that is `starting` refuses nearly every request.
-    func holdsUpStart(_ instance: InstanceRecord, of cluster: ClusterRecord, _ found: ObservedCluster?) -> Bool {
-        if [.available, .incompatibleParameters].contains(instance.status) { return false }
-        guard let found, let zone = found.instance(instance.planeID)?.zone else { return true }
-        return isWriter(instance, cluster) || !found.downZones.contains(zone)
-    }
-
     private func others(of instance: InstanceRecord) -> [InstanceRecord] {
         keeper.state.members(of: instance.cluster).filter { $0.id != instance.id }
     }
@@ -98,7 +91,7 @@ extension Reconciler {
         if isWriter(instance, cluster), found?.isStopped != true, !failsToFill {
             let others = others(of: instance)
             let heirs = others.filter { $0.status != .deleting }
-            if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters }) {
+            if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters || $0.isZoneDown == true }) {
                 return try await noteTrouble(.deletionWaits(instance.id), of: cluster)
             }
             guard heirs.isEmpty else { return try await handOver(cluster, to: heirs, found) }

@@ -257,6 +257,9 @@ package actor Reconciler {
         try await tellSettings(of: cluster, members, found)
         try await followActivity(of: cluster, members)
         let isSecondary = keeper.state.isSecondary(cluster, in: account.region)
+        func hasStarted(_ member: InstanceRecord) -> Bool {
+            [.available, .incompatibleParameters].contains(member.status) || state.isLostReader(member, of: cluster)
+        }
         switch cluster.status {
         case .creating where cluster.origin != nil: createAside(cluster)
         // `GlobalReconciler` creates a secondary cluster from its primary.
@@ -269,7 +272,7 @@ package actor Reconciler {
             try await settle(cluster, .stopped, .clusterStopped) {
                 $0.automaticRestart = Timestamp(seconds: Timestamp.now.seconds + Self.stoppedSecondsMax)
             }
-        case .starting where !members.contains { holdsUpStart($0, of: cluster, found) }:
+        case .starting where members.allSatisfy(hasStarted):
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
         case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
             try await startByItself(cluster)

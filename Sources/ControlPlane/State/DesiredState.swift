@@ -134,6 +134,18 @@ extension DesiredState {
         return group
     }
 
+    /// Whether an instance is a reader that cannot come up until its zone returns. Its cluster does not wait for that.
+    func isLostReader(_ instance: InstanceRecord, of cluster: ClusterRecord) -> Bool {
+        instance.isZoneDown == true && [.rebooting, .starting, .modifying].contains(instance.status)
+            && !isWriter(instance, of: cluster)
+    }
+
+    /// Whether a cluster has instances, and all of them but lost readers are available.
+    func hasSettledMembers(_ cluster: ClusterRecord) -> Bool {
+        let members = members(of: cluster.id)
+        return !members.isEmpty && members.allSatisfy { $0.status == .available || isLostReader($0, of: cluster) }
+    }
+
     /// Whether an instance is its cluster's writer, as reported by the data plane. Falls back to the oldest instance.
     func isWriter(_ instance: InstanceRecord, of cluster: ClusterRecord) -> Bool {
         if let writer = cluster.writer, members(of: cluster.id).contains(where: { $0.planeID == writer }) {
