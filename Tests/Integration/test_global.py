@@ -356,13 +356,15 @@ def test_commits_that_only_a_deposed_primary_had_are_in_a_snapshot(regions, tmp_
     regions.switch_over(HOME)
 
 
+def takes_writes(regions, name):
+    """A detached secondary restarts, which may end the session."""
+    with contextlib.suppress(psycopg.OperationalError), regions.connect(name) as connection:
+        return connection.execute("SELECT NOT pg_is_in_recovery()").fetchone()[0]
+
+
 def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(AWAY))
-
-    def writes():
-        with regions.connect(AWAY) as connection:
-            return connection.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
-    until("the cluster accepts writes", writes, 60, context=regions.context)
+    until("the cluster accepts writes", lambda: takes_writes(regions, AWAY), 60, context=regions.context)
     with regions.connect(AWAY) as connection:
         connection.execute("INSERT INTO heard (n) VALUES (-1)")
     assert -1 not in regions.numbers(HOME)
@@ -527,11 +529,6 @@ def test_a_cancelled_switchover_cannot_be_retried_until_its_target_replays_again
     committer.stop()
     with fresh.connect(AWAY) as connection:
         assert set(committer.acknowledged) <= set(Committer.numbers(connection))
-
-
-def takes_writes(regions, name):
-    with contextlib.suppress(psycopg.OperationalError), regions.connect(name) as connection:
-        return connection.execute("SELECT NOT pg_is_in_recovery()").fetchone()[0]
 
 
 def reboot(regions, name):
