@@ -4,6 +4,7 @@
 #include "exports.h"
 
 #include <dirent.h>
+#include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <stdarg.h>
 #include <string.h>
@@ -112,7 +113,10 @@ static enum bx_where where_is(int fd, enum bx_where if_unknown) {
     return place.where;
 }
 
-bool bx_is_in_volume(int fd) { return bx_volume_item_at(fd) || (bx_active() && where_is(fd, BX_OUTSIDE) == BX_VOLUME); }
+// A directory's entry may be stale, because closedir closes its descriptor without the shim.
+bool bx_is_in_volume(int fd) {
+    return bx_file_at(fd) || (bx_active() && where_is(fd, bx_volume_item_at(fd) ? BX_VOLUME : BX_OUTSIDE) == BX_VOLUME);
+}
 
 int bx_track_if_in_volume(int fd) {
     struct stat st;
@@ -248,14 +252,17 @@ int fcntl64(int fd, int command, ...) {
     return control(fd, command, argument);
 }
 
-// A reflink would change a volume file without a write, or copy absent blocks as content. Programs fall back to copying.
+// A reflink would change a volume file without a write, or copy absent blocks as content, and an extent map would show
+// them as holes. Programs fall back to copying.
 int ioctl(int fd, unsigned long request, ...) {
     BX_POINTER_ARGUMENT(request)
     if (request == FIONBIO) bx_make_ordinary(fd);
     int source = -1;
     if (request == FICLONE) source = (int)(intptr_t)argument;
     else if (request == FICLONERANGE) source = (int)((const struct file_clone_range *)argument)->src_fd;
-    if ((request == FICLONE || request == FICLONERANGE || request == FIDEDUPERANGE) && (bx_file_at(fd) || bx_file_at(source))) {
+    const bool uses_extents =
+        request == FICLONE || request == FICLONERANGE || request == FIDEDUPERANGE || request == FS_IOC_FIEMAP;
+    if (uses_extents && (bx_file_at(fd) || bx_file_at(source))) {
         errno = EOPNOTSUPP;
         return -1;
     }

@@ -6,6 +6,7 @@
 
 #include <limits.h>
 #include <linux/fs.h>
+#include <signal.h>
 #include <string.h>
 
 // What a name stands for before the call. The O_PATH descriptor keeps the inode from being given to another file
@@ -62,6 +63,12 @@ static int make_whole(const char *path) {
     return status != 0 && errno == EAGAIN ? cross("rename", path) : status;
 }
 
+// Access through a symbolic link under a local name would bypass the volume.
+static bool makes_local_link(int from_dir, const char *from, const struct bx_place *to) {
+    struct stat st;
+    return to->where == BX_LOCAL && fstatat(from_dir, from, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
+}
+
 // ---- Rename.
 
 static int plain_rename(int from_dir, const char *from, int to_dir, const char *to, unsigned flags) {
@@ -72,6 +79,15 @@ static int plain_rename(int from_dir, const char *from, int to_dir, const char *
 #define IMPORT_NAME_MAX 32
 static void import_name(char name[IMPORT_NAME_MAX], uint64_t id) {
     snprintf(name, IMPORT_NAME_MAX, ".bx-import-%llu", (unsigned long long)id);
+}
+
+// The kernel grants a read lease only on a file that nobody has open for writing (fcntl(2), "Leases").
+static bool has_writer(int fd) {
+    // Breaking the lease would otherwise send SIGIO, which kills by default.
+    if (bx_real.fcntl(fd, F_SETSIG, (void *)SIGURG) != 0) return false;
+    if (bx_real.fcntl(fd, F_SETLEASE, (void *)F_RDLCK) != 0) return errno == EAGAIN;
+    bx_real.fcntl(fd, F_SETLEASE, (void *)F_UNLCK);
+    return false;
 }
 
 // A file that was local gets a name in the volume: it is created and filled under a temporary name there, so that the
@@ -85,7 +101,9 @@ static int import(int from_dir, const char *from, struct named *source, const st
     import_name(name, id);
     int fd = bx_real.openat(from_dir, from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0) return -1;
-    int status = bx_begin(&made, BX_OP_CREATE, id, source->st.st_mode & 07777, name, NULL);
+    // Writes through a descriptor from before the rename would bypass the log.
+    int status = has_writer(fd) ? cross("rename the open file", from) : 0;
+    if (status == 0) status = bx_begin(&made, BX_OP_CREATE, id, source->st.st_mode & 07777, name, NULL);
     if (status == 0) {
         bx_end(made, BX_COMMITTED);
         if (bx_shipping()) status = bx_ship_content(fd, id, (uint64_t)source->st.st_size);
@@ -125,6 +143,7 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     int saved = errno;
     if (!bx_active()) return plain_rename(from_dir, from, to_dir, to, flags);
     if (bx_place_exactly(from_dir, from, &a) != 0 || bx_place_exactly(to_dir, to, &b) != 0) return -1;
+    if (a.where != BX_LOCAL && makes_local_link(from_dir, from, &b)) return cross("rename the symbolic link", from);
     if (a.where != BX_VOLUME && b.where != BX_VOLUME) return plain_rename(from_dir, from, to_dir, to, flags);
     if (flags & ~(unsigned)RENAME_NOREPLACE) {
         bx_complain("renameat2 of %s with flags %u is not supported", from, flags);
@@ -171,6 +190,7 @@ static int link_any(int from_dir, const char *from, int to_dir, const char *to, 
     if ((flags & AT_SYMLINK_FOLLOW ? bx_place_following : bx_place_exactly)(from_dir, from, &a) != 0 ||
         bx_place_exactly(to_dir, to, &b) != 0)
         return -1;
+    if (a.where != BX_LOCAL && makes_local_link(AT_FDCWD, a.path, &b)) return cross("link", from);
     if (a.where != BX_VOLUME && b.where != BX_VOLUME) return bx_real.linkat(from_dir, from, to_dir, to, flags);
     // Under a name outside the volume, evicted blocks would turn into zeros.
     if (a.where != b.where) return cross("link", from);
@@ -287,18 +307,21 @@ static int chmod_any(int dir, const char *path, mode_t mode, int flags) {
     if (!bx_active()) return bx_real.fchmodat(dir, path, mode, flags);
     if ((flags & AT_SYMLINK_NOFOLLOW ? bx_place_exactly : bx_place_following)(dir, path, &place) != 0) return -1;
     if (place.where != BX_VOLUME || !*place.relative) return bx_real.fchmodat(dir, path, mode, flags);
+    struct named named;
+    if (fstatat(dir, path, &named.st, flags) == 0 && !recorded(&named)) return bx_real.fchmodat(dir, path, mode, flags);
     bx_entry *entry;
     if (bx_begin(&entry, BX_OP_CHMOD, 0, mode & 07777, place.relative, NULL) != 0) return -1;
     return conclude(entry, bx_real.fchmodat(dir, path, mode, flags), saved);
 }
 int chmod(const char *path, mode_t mode) { return chmod_any(AT_FDCWD, path, mode, 0); }
+int lchmod(const char *path, mode_t mode) { return chmod_any(AT_FDCWD, path, mode, AT_SYMLINK_NOFOLLOW); }
 int fchmodat(int dir, const char *path, mode_t mode, int flags) { return chmod_any(dir, path, mode, flags); }
 int fchmod(int fd, mode_t mode) {
-    struct bx_fd *file = bx_volume_item_at(fd);
+    const struct bx_fd *file = bx_file_at(fd);
     struct bx_place place;
     struct stat st, there;
     int saved = errno;
-    if (!file || fstat(fd, &st) != 0) return bx_real.fchmod(fd, mode);
+    if (!bx_is_in_volume(fd) || fstat(fd, &st) != 0 || !(file || S_ISDIR(st.st_mode))) return bx_real.fchmod(fd, mode);
     // Without its mark, a removed file's absent blocks would be read as zeros.
     if (bx_is_marked_incomplete(st.st_mode, st.st_nlink)) mode |= S_ISVTX;
     // A descriptor whose name is gone reads as "... (deleted)"; there is no path to record then.
@@ -310,6 +333,6 @@ int fchmod(int fd, mode_t mode) {
     bx_classify(&place);
     if (place.where != BX_VOLUME || !place.relative || !*place.relative) return bx_real.fchmod(fd, mode);
     bx_entry *entry;
-    if (bx_begin(&entry, BX_OP_CHMOD, file->id, mode & 07777, place.relative, NULL) != 0) return -1;
+    if (bx_begin(&entry, BX_OP_CHMOD, file ? file->id : 0, mode & 07777, place.relative, NULL) != 0) return -1;
     return conclude(entry, bx_real.fchmod(fd, mode), saved);
 }

@@ -101,6 +101,11 @@ static int create(int dir, const char *path, const char *relative, int flags, in
     return fd;
 }
 
+static bool is_fifo(int dir, const char *path) {
+    struct stat st;
+    return fstatat(dir, path, &st, 0) == 0 && S_ISFIFO(st.st_mode);
+}
+
 // `path` is what the caller gave, `relative` what its text names in the volume. ELOOP if it leads elsewhere.
 static int open_volume(int dir, const char *path, const char *relative, int flags, mode_t mode) {
     if ((flags & O_TMPFILE) == O_TMPFILE) {
@@ -113,8 +118,9 @@ static int open_volume(int dir, const char *path, const char *relative, int flag
     }
     if (bx.synced_name[0] && strcmp(basename(relative), bx.synced_name) == 0) flags |= O_SYNC;
     int plain = flags & ~(O_CREAT | O_EXCL | O_TRUNC | O_DIRECT | O_SYNC | O_DSYNC);
-    // The old content is read for the comparison, so a write-only descriptor has to be readable underneath.
-    if ((plain & O_ACCMODE) == O_WRONLY) plain = (plain & ~O_ACCMODE) | O_RDWR;
+    // The old content is read for the comparison, so a write-only descriptor has to be readable underneath. That
+    // would make the writer of a FIFO its own reader.
+    if ((plain & O_ACCMODE) == O_WRONLY && !is_fifo(dir, path)) plain = (plain & ~O_ACCMODE) | O_RDWR;
     bool exclusive = (flags & O_CREAT) && (flags & O_EXCL);
     for (;;) {
         if (!exclusive) {

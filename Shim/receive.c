@@ -114,7 +114,7 @@ static ssize_t sleep_for(struct call *call, struct bx_client *client) {
 ssize_t recv(int fd, void *to, size_t length, int flags) {
     struct call call = {fd, flags, to, length, -1};
     struct bx_client *client = bx_client_at(fd);
-    if (BX_UNLIKELY(!bx_load(&bx.has_received))) bx_store(&bx.has_received, true);
+    if (client && BX_UNLIKELY(!bx_load(&bx.has_served))) bx_store(&bx.has_served, true);
     if (client && client->is_prompt) {
         const bool is_look = flags == MSG_DONTWAIT || (flags == 0 && client->never_blocked);
         if (is_look) return sleep_for(&call, client);

@@ -61,7 +61,7 @@ struct bx_state {
     bool active; // BOREALIS_RING was set
     bool no_openat2;
     bool is_engine; // this process, or one that it was forked from, has listened for clients
-    bool has_received; // atomic: this process has read from a socket, as it does to serve a client
+    bool has_served; // atomic: this process has read from a client. Other sockets, such as those of NSS, do not count.
     uint32_t pid;
     bx_ring *ring;
     uint8_t *usage;

@@ -23,7 +23,8 @@ void bx_complain(const char *format, ...) {
     va_end(list);
     if (n > (int)sizeof line - 2) n = sizeof line - 2;
     line[n++] = '\n';
-    bx_real.write(2, line, n);
+    // A write to a volume file would have to be logged, but the caller may hold the locks for that.
+    if (!bx_file_at(STDERR_FILENO)) bx_real.write(STDERR_FILENO, line, n);
     errno = saved;
 }
 

@@ -166,13 +166,6 @@ FILE *fdopen(int fd, const char *mode) {
     return stream_on(fd, mode);
 }
 
-// freopen changes a stream in place, which cannot turn it into a cookie stream.
-FILE *freopen(const char *path, const char *mode, FILE *stream) {
-    if (!path && bx_file_at(fileno(stream))) return stream; // only a mode change, such as to binary
-    return refused("freopen", path) ? NULL : bx_real.freopen(path, mode, reopenable(stream));
-}
-FILE *freopen64(const char *path, const char *mode, FILE *stream) { return freopen(path, mode, stream); }
-
 static struct cookie *cookie_of(FILE *stream) {
     if (BX_LIKELY(!__atomic_load_n(&cookies, __ATOMIC_ACQUIRE))) return NULL;
     lock_cookies();
@@ -181,6 +174,18 @@ static struct cookie *cookie_of(FILE *stream) {
     unlock_cookies();
     return cookie;
 }
+
+// freopen changes a stream in place, which cannot turn it into a cookie stream or back.
+FILE *freopen(const char *path, const char *mode, FILE *stream) {
+    if (!path && bx_file_at(fileno(stream))) return stream; // only a mode change, such as to binary
+    if (refused("freopen", path)) return NULL;
+    stream = reopenable(stream);
+    if (!cookie_of(stream)) return bx_real.freopen(path, mode, stream);
+    bx_complain("freopen of a stream on a volume file is not supported: use fclose and fopen");
+    errno = EOPNOTSUPP;
+    return NULL;
+}
+FILE *freopen64(const char *path, const char *mode, FILE *stream) { return freopen(path, mode, stream); }
 
 int fileno(FILE *stream) {
     const struct cookie *cookie = cookie_of(stream);

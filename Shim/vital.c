@@ -28,7 +28,7 @@ void bx_lose_vital(const char *action) { stop(action, bx.vital_pattern); }
 // A process that serves a client is not recovering. It may read the log for a reader, which can ask again.
 void bx_check_failed_read(int fd) {
     const char *pattern = getenv("BOREALIS_REPLAYED");
-    if (!pattern || bx_load(&bx.has_received)) return;
+    if (!pattern || bx_load(&bx.has_served)) return;
     const int error = errno;
     char path[4096];
     const bool is_known = bx_path_of_descriptor(fd, path, sizeof path) == 0;

@@ -6,6 +6,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
+#include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <pthread.h>
 #include <signal.h>
@@ -162,6 +163,10 @@ static void check_listing_sync(void) {
     DIR *listing = opendir(".");
     before = ring->syncs;
     MUST(listing && fsync(dirfd(listing)) == 0 && ring->syncs - before == expected && closedir(listing) == 0);
+    // Another directory gets the number of one that closedir has closed.
+    MUST((listing = fdopendir(open(".", O_RDONLY))) && closedir(listing) == 0 && (listing = opendir("/proc")));
+    FAILS(fsync(dirfd(listing)) < 0, EINVAL);
+    MUST(closedir(listing) == 0);
 }
 
 // Like std::cin and std::cout, which a library's constructor binds before a preloaded library's normally runs.
@@ -395,6 +400,9 @@ int main(int count, char **arguments) {
     f = fdopen(fd, "w");
     MUST(f && fileno(f) == fd && fputs("through fdopen", f) >= 0 && fflush(NULL) == 0 && size_of("stream2") == 14 && fclose(f) == 0);
     FAILS(!freopen("stream3", "w", stdin), EOPNOTSUPP);
+    f = fopen("stream2", "a");
+    FAILS(f && !freopen("/dev/null", "w", f), EOPNOTSUPP);
+    MUST(fputs("!", f) >= 0 && fclose(f) == 0 && size_of("stream2") == 15);
     f = fopen("/tmp", "r");
     MUST(f && fclose(f) == 0);
     if ((pid = fork()) == 0) {
@@ -412,6 +420,7 @@ int main(int count, char **arguments) {
     MUST(copy_file_range(from, &at, to, &where, 60000, 0) == 60000 && at == 60005 && where == 60010);
     MUST(sendfile(to, from, NULL, 50) == 50 && lseek(from, 0, SEEK_CUR) == 50);
     FAILS(ioctl(to, FICLONE, from) < 0, EOPNOTSUPP);
+    FAILS(ioctl(from, FS_IOC_FIEMAP, &(struct fiemap){.fm_length = 1}) < 0, EOPNOTSUPP);
     FAILS(ioctl(outside, FICLONE, from) < 0, EOPNOTSUPP);
     close(from);
     close(to);
@@ -499,12 +508,15 @@ int main(int count, char **arguments) {
     // A rename out of the volume that races with an eviction gets EXDEV, which makes the caller copy the file.
     if (rename("imported", "out.tmp") == 0) MUST(rename("out.tmp", "back") == 0);
     else MUST(errno == EXDEV && getenv("IS_EVICTING") && rename("imported", "back") == 0);
+    MUST(symlink("back", "pointer") == 0 && lchmod("back", 0640) == 0);
+    FAILS(rename("pointer", "pointer.tmp") < 0, EXDEV);
     FAILS(link("local2.tmp", "y") < 0, EXDEV);
     FAILS(link("back", "alias.tmp") < 0, EXDEV);
     MUST(link("back", "twin") == 0);
     FAILS(rename("twin", "twin.tmp") < 0, EXDEV);
     MUST(unlink("twin") == 0);
     fd = open("local2.tmp", O_WRONLY | O_CREAT, 0600);
+    FAILS(rename("local2.tmp", "open") < 0, EXDEV);
     MUST(write(fd, page, 10) == 10);
     close(fd);
     MUST(link("local2.tmp", "twin.tmp") == 0);
@@ -523,6 +535,9 @@ int main(int count, char **arguments) {
     FAILS(rename("socket", "back") < 0, EXDEV);
     MUST(unlink("socket") == 0);
     close(s);
+    MUST(mkfifo("fifo", 0644) == 0 && chmod("fifo", 0600) == 0);
+    FAILS(open("fifo", O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK, 0600) < 0, ENXIO); // it has no reader
+    MUST(unlink("fifo") == 0);
 
     // Relative names follow the current directory.
     MUST(chdir("x") == 0);
@@ -535,6 +550,7 @@ int main(int count, char **arguments) {
     close(fd);
     DIR *listing = fdopendir(dir);
     MUST(listing && readdir(listing) && closedir(listing) == 0);
+    MUST((listing = opendir("x")) && fchmod(dirfd(listing), 0710) == 0 && closedir(listing) == 0);
     check_listing_sync();
     check_renamed_working_directory();
     return 0;

@@ -11,7 +11,9 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 
 #include "calls.h"
 
@@ -230,6 +232,18 @@ static void check_bad_block(void) {
     MUST(ring->unreadable);
 }
 
+// A failed read of a log ends a process that has used a socket, unless that was a client's.
+static void check_replay(void) {
+    int pair[2], status;
+    char byte;
+    MUST(setenv("BOREALIS_REPLAYED", "*/mapped*", 1) == 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    MUST(write(pair[0], "x", 1) == 1 && recv(pair[1], &byte, 1, 0) == 1);
+    const int fd = open("mapped", O_RDONLY);
+    MUST(fd >= 0 && unlink("mapped") == 0); // so its absent blocks cannot be fetched
+    if (fork() == 0) _exit(pread(fd, &byte, 1, 0) < 0);
+    MUST(wait(&status) > 0 && WIFEXITED(status) && WEXITSTATUS(status) == EX_IOERR);
+}
+
 // The mirror evicts by writing garbage, which allocates blocks.
 static void check_absent_mapping(void) { check_mapping(!getenv("IS_EVICTING")); }
 
@@ -241,7 +255,8 @@ bool check_absent_blocks(const char *option) {
                   {"--regrown", check_regrowth}, {"--deserted", check_deserters}, {"--commands", check_commands},
                   {"--full", check_full_disk}, {"--killed", check_killed_fetches}, {"--tampered", check_tampering},
                   {"--removed", check_removal}, {"--turns", check_turns}, {"--vfork", check_vfork},
-                  {"--closed", check_closed_companion}, {"--heir", check_heir}, {"--worn", check_bad_block}};
+                  {"--closed", check_closed_companion}, {"--heir", check_heir}, {"--worn", check_bad_block},
+                  {"--replayed", check_replay}};
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
         if (strcmp(option, checks[i].option)) continue;
         checks[i].check();

@@ -150,6 +150,7 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     on_holes -- env IS_RANDOM=1 "$out/calls" --turns 2>&1 | grep 'status 0, 0 problems.* hints 0,' || return 1
     on_holes --local-mode -- "$out/calls" --tampered && on_holes --local-mode -- "$out/calls" --worn || return 1
     fresh nobody outside && on_holes --local-mode -- env HEIR="$work/outside/heir" "$out/calls" --heir || return 1
+    on_holes --local-mode -- "$out/calls" --replayed || return 1
     on_holes -- "$out/calls" --vfork && on_holes -- "$out/calls" --closed || return 1
     on_holes --local-mode -- "$out/calls" --removed && on_holes --local-mode -- env IS_WHOLE=1 "$out/calls" --removed || return 1
     # Absent blocks are copied even by a program that skips holes or reads them from standard input.
@@ -203,6 +204,11 @@ test_refused() { # one path cannot be created, however it is spelled
     fresh nobody refused
     (cd "$work/refused" && mirror nobody refused --local-mode --mirror "$work/refused.mirror" -- env BOREALIS_REFUSED=d/no \
         sh -c 'mkdir d && touch no d/not && cd d && ! tee no </dev/null && ! touch ../d/no && [ ! -e no ]')
+}
+
+test_complaint() { # the shim's own messages do not bypass the log
+    fresh nobody complaint
+    (cd "$work/complaint" && mirror nobody complaint --mirror "$work/complaint.mirror" -- sh -c '! ln -s /etc/passwd l 2>log')
 }
 
 test_postgres() {
@@ -273,7 +279,7 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted refused"
+    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted refused complaint"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else
