@@ -15,7 +15,7 @@ import libmaria
 import libpq
 import processes
 from progress import BrokenRun, say
-from systems import Server
+from systems import BASELINE, Server
 
 
 CLIENTS = {"postgres": libpq.Connection, "mariadb": libmaria.Connection}
@@ -28,6 +28,13 @@ class BorealisServer(Server):
         self.program = str(program)
         self.environment = dict(os.environ) | ({"BOREALIS_SHIM": str(shim)} if shim else {})
         self._supervisor = 0
+
+    def baseline(self, program, port):
+        """The same region, run by another build with the shim that lies beside it."""
+        name, shim = self.name + BASELINE, Path(program).resolve().with_name("libborealis_shim.so")
+        if not shutil.which(program) or not shim.exists():
+            raise BrokenRun(f"--baseline needs the executable {program} with {shim.name} beside it")
+        return BorealisServer(name, self.directory.with_name(name), port, self.layout, program, shim, self.engine, self.fixed)
 
     def command(self, *words, seconds_max=600):
         arguments = [self.program, *words, "--data", str(self.directory)]

@@ -7,7 +7,9 @@ import shutil
 import socket
 from pathlib import Path
 
+from borealis import BorealisServer
 from progress import BrokenRun, say
+from systems import System
 
 MARKER = ".borealis-bench"
 
@@ -24,7 +26,8 @@ class Fleet:
     parts, kinds, labels, select = (), (), {}, ()
     #: Engine-specific option values for --tiny.
     tiny = {}
-    ports = 8
+    #: Nine for the systems, then four for baselines.
+    ports = 13
 
     @staticmethod
     def add_arguments(add):
@@ -34,6 +37,14 @@ class Fleet:
         self.options, self.work = options, Path(options.work).resolve()
         # name -> Server; [System], in the order of `labels`; a Workload
         self.servers, self.systems, self.workload = {}, [], None
+
+    def add_baselines(self, program):
+        """Gives each Borealis system a twin that runs another build, next to it in the order."""
+        regions = [system for system in self.systems if isinstance(system.server, BorealisServer)]
+        for number, system in enumerate(regions, 1):
+            twin = system.server.baseline(program, self.options.port + self.ports - number)
+            self.servers[twin.name] = twin
+            self.systems.insert(self.systems.index(system) + 1, System(twin.name, system.label, twin))
 
     def measure(self, results):
         """Creates the servers, runs the parts and adds what they measured to `results`."""
@@ -95,7 +106,7 @@ class Fleet:
         return list(self.servers.values())
 
     def only(self, names):
-        return [system for system in self.systems if system.name in names]
+        return [system for system in self.systems if system.is_among(names)]
 
     def stop(self):
         for server in self.everything():

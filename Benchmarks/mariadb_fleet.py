@@ -41,7 +41,6 @@ class MariaFleet(Fleet):
     crash = ("stock", *REGIONS)
     select = ("stock", "compact", "zones")
     tiny = {"tables": 2, "rows": 2000}
-    ports = 10
 
     @staticmethod
     def add_arguments(add):

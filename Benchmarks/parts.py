@@ -23,7 +23,7 @@ def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, aft
     done = []
     for number in range(rounds):
         for kind, clients, names in plan:
-            order = [system for system in systems if system.name in names]
+            order = [system for system in systems if system.is_among(names)]
             turn = number % max(1, len(order))
             for system in order[turn:] + order[:turn]:
                 if before_slice:
@@ -31,7 +31,7 @@ def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, aft
                 rest()
                 measured = run_slice(system, workload, kind, clients, seconds, **more)
                 done.append({"round": number} | measured)
-                say(f"round {number + 1}/{rounds} {kind} {clients:>2} clients {system.name:<10} {measured['tps']:>8.0f} TPS, "
+                say(f"round {number + 1}/{rounds} {kind} {clients:>2} clients {system.name:<16} {measured['tps']:>8.0f} TPS, "
                     f"p99 {measured['p99'] * 1000:.1f} ms, {measured['processors']['stolen']:.0%} CPU steal")
                 if after_slice:
                     after_slice(system)
@@ -153,7 +153,7 @@ def crash(systems, workload, options):
         for system in systems:
             seconds = _crash_once(system, workload, options)
             results.append({"round": number, "system": system.name, "seconds": seconds})
-            say(f"crash {number + 1}/{options.crashes} {system.name:<10} next commit after {seconds:.2f} s")
+            say(f"crash {number + 1}/{options.crashes} {system.name:<16} next commit after {seconds:.2f} s")
     return {"crashes": results}
 
 

@@ -129,7 +129,7 @@ class PostgresFleet(Fleet):
     def restart(self, larger):
         for server in self.servers.values():
             server.stop()
-        needed = {self._system(name).server.name for name in self.larger if name in self.options.systems} if larger else None
+        needed = {system.server.name for system in self.only(self.larger)} if larger else None
         for server in self.servers.values():
             if needed is None or server.name in needed:
                 server.start(self.settings(larger))

@@ -6,6 +6,7 @@ from operator import itemgetter
 import mariadb_requirements
 import requirements
 from ratios import PERCENTILES, Slices, median
+from systems import BASELINE
 
 
 def _columns(head, body, left):
@@ -85,6 +86,19 @@ def _costs(title, slices, order):
     return Table(title, head, body, left=2)
 
 
+def _baselines(results):
+    measures = {"TPS": itemgetter("tps"), "p50": itemgetter("p50"), "CPU": lambda s: sum(s["cpuPerTransaction"].values())}
+    body = []
+    for part in "main", "larger", "capped":
+        slices = Slices(results.get(part, {}).get("slices", []))
+        for kind, clients in slices.steps():
+            for system in slices.systems(kind, clients, results["systems"]):
+                if slices.of(system + BASELINE, kind, clients):
+                    ratios = (slices.ratio(system, system + BASELINE, kind, clients, get) for get in measures.values())
+                    body.append([part, f"{kind} {clients}", system, *(_with_spread(one, ".2f") for one in ratios)])
+    return Table("This build relative to the baseline (min..max)", ["part", "load, clients", "system", *measures], body, left=3)
+
+
 def _crash(results):
     crashes = results.get("crash", {}).get("crashes", [])
     names = list(dict.fromkeys(one["system"] for one in crashes))
@@ -141,7 +155,7 @@ def tables(results):
         _rates("Data 4x shared_buffers, checkpoints every 30 s", larger, order),
         _costs("Cost per transaction, data 4x shared_buffers", larger, order),
         _rates("Local cache capped at half the data", Slices(results.get("capped", {}).get("slices", [])), order),
-        _crash(results), _attach(results), _memory(results), _required(results),
+        _crash(results), _attach(results), _memory(results), _baselines(results), _required(results),
     ]
     return [table for table in found if table.body]
 

@@ -7,6 +7,9 @@ Two systems may share a server (stock with standbys, at two levels of synchronou
 
 from dataclasses import dataclass, field
 
+#: Ends the name of a system that runs the build given with --baseline.
+BASELINE = "-baseline"
+
 
 class QueryError(Exception):
     """A server refused a connection or a statement, or the connection was lost."""
@@ -72,3 +75,7 @@ class System:
     label: str
     server: Server
     session: dict = field(default_factory=dict)  # engine settings of the load's sessions
+
+    def is_among(self, names):
+        """A baseline takes part wherever the current build does."""
+        return self.name.removesuffix(BASELINE) in names
