@@ -230,7 +230,9 @@ package final class VolumeBackup: Sendable {
         var groups: [RestorePoint.Group] = []
         for (group, end) in tail.ends.sorted(by: { $0.key < $1.key }) {
             let before = known[group]
+            // A group that was merged during its upload is readable at its manifest's LSN, but perhaps not after it.
             if let before, before.end == end.value, before.manifest <= tail.lsn.value,
+                before.from < before.manifest || before.manifest == tail.lsn.value,
                 !isLookedAtAgain(before, at: tail.lsn), !unfinished.broken.contains(group)
             {
                 groups.append(before)

@@ -147,7 +147,8 @@ package struct MasterKeys: Sendable {
         }
         let customer = customers[try managed(sealed.key)]
         try customer.checkUsable()
-        guard let plain = sealed.open(under: customer.key, context: context) else {
+        // The id is not authenticated. As an alias, it could have meant another key when the call was authorized.
+        guard customer.facts.id == sealed.key, let plain = sealed.open(under: customer.key, context: context) else {
             throw KeyRefusal(.wrongText, "the ciphertext is damaged or the encryption context does not match")
         }
         return KeyAnswer(keys: [customer.facts], data: plain)

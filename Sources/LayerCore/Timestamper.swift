@@ -7,8 +7,8 @@
 /// when the clock falls behind, some just before it catches up, and one when it has.
 public struct Timestamper: Sendable {
     private var last: UInt64 = 0
-    /// The last stamp before the clock was set back, until the clock passes it again.
-    private var peak: UInt64?
+    /// The last stamp before each time the clock was set back, until the clock passes it again. The lowest is last.
+    private var peaks: [UInt64] = []
 
     public init() {}
 
@@ -16,13 +16,13 @@ public struct Timestamper: Sendable {
     public func isDue(at now: UInt64, isWriting: Bool) -> Bool {
         let spacing = TimelinePoint.spacing
         if now < last { return true }
-        if let peak, now + 2 * spacing >= peak { return now >= peak || now - last > spacing / 2 }
+        if let peak = peaks.last, now + 2 * spacing >= peak { return now >= peak || now - last > spacing / 2 }
         return isWriting && now - last > spacing
     }
 
     /// Notes that a stamp was logged.
     public mutating func record(_ now: UInt64) {
-        if now < last { peak = last } else if now >= peak ?? 0 { peak = nil }
+        if now < last { peaks.append(last) } else { peaks.removeAll { $0 <= now } }
         last = now
     }
 }

@@ -15,20 +15,19 @@ extension LayerStore {
     package func namespace(at lsn: LSN, tail: TailIndex) throws -> Namespace {
         let batches = tail.batches(after: .zero, through: LSN(.max))
         let set = try layerSet(below: tail)
-        var (at, namespace) = try namespace(in: set, at: min(lsn, set.layeredLSN))
+        var namespace = try namespace(in: set, at: min(lsn, set.layeredLSN))
         for (header, payload) in batches where header.end > set.layeredLSN && header.start < lsn {
             do {
-                try namespace.apply(records: payload, after: max(at, set.layeredLSN), through: lsn)
+                try namespace.apply(records: payload, after: set.layeredLSN, through: lsn)
             } catch {
                 throw LayerStoreError.badRecord(RecordTrouble(batchEnd: header.end, what: "\(error)"))
             }
-            at = max(at, min(lsn, header.end))
         }
         return namespace
     }
 
     /// From the layers alone; `lsn` is not above the layered LSN.
-    func namespace(in set: LayerSet, at lsn: LSN) throws -> (LSN, Namespace) {
+    func namespace(in set: LayerSet, at lsn: LSN) throws -> Namespace {
         var from = LSN.zero
         var namespace = Namespace()
         let known = namespaceCache.withLock { $0 }
@@ -52,7 +51,7 @@ extension LayerStore {
             }
         }
         if lsn == set.layeredLSN { namespaceCache.withLock { $0 = (lsn, namespace) } }
-        return (lsn, namespace)
+        return namespace
     }
 
     private func decode(_ live: LiveLayer) throws -> Namespace {

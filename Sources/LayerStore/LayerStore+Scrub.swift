@@ -100,7 +100,7 @@ extension LayerStore {
             _ = try Manifest(readingFrom: directory.path, on: directory.disk, identity)
             return false
         } catch {
-            guard error.shortage == nil else { return false }
+            guard error.shortageErrno == nil else { return false }
         }
         try commit { _ in }
         return true
@@ -116,7 +116,7 @@ extension LayerStore {
             }
             return nil
         } catch {
-            guard error.shortage == nil else { return nil }
+            guard error.shortageErrno == nil else { return nil }
             // A compaction may have removed it meanwhile.
             guard current.all.contains(where: { $0.layer.number == live.layer.number }) else { return nil }
             // An I/O error may pass. If it has hit all copies, as on one disk, no peer could replace them.

@@ -28,7 +28,7 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
     case closed
 
     /// The errno, if a call failed for lack of descriptors or memory.
-    var shortage: Int32? {
+    var shortageErrno: Int32? {
         if case .system(_, _, let errno) = self, Errno.isShortage(errno) { errno } else { nil }
     }
 

@@ -108,7 +108,7 @@ extension Namespace {
         guard
             let (kind, parentNumber, length) = bytes.readMultipleIntegers(
                 endianness: .little, as: (UInt8, UInt32, UInt16).self),
-            let name = bytes.readString(length: Int(length)), !name.isEmpty, !name.utf8.contains(UInt8(ascii: "/"))
+            let name = bytes.readString(length: Int(length)), Self.isSafe(name: name)
         else { throw .badSnapshot("name") }
         let parent = Int(parentNumber)
         guard parent < directories.count else { throw .badSnapshot("parent") }

@@ -7,9 +7,9 @@ public import VolumeModel
 ///
 /// This is a copy-on-write value type. Paths are relative to the volume's root, without a leading `/`, and the root is
 /// the empty path. Paths are resolved through a tree of directories rather than looked up whole, so renaming a
-/// directory moves its subtree in O(1).
+/// directory changes no entry below it.
 ///
-/// Nothing here traps on odd input. An operation that POSIX would refuse throws and changes nothing.
+/// Nothing here traps on odd input. An operation that POSIX would refuse throws, and changes no name or file.
 public struct Namespace: Sendable {
     /// What a path names.
     public enum Entry: Hashable, Sendable {
@@ -187,8 +187,12 @@ extension Namespace {
         guard let name, name.utf8.count <= Self.nameBytesMax, path.utf8.count <= Self.pathBytesMax else {
             throw .invalid(path)
         }
-        // An engine's administrator can forge paths. None may lead out of a cache or an archive.
-        guard name != ".", name != "..", !name.utf8.contains(0) else { throw .invalid(path) }
+        guard Self.isSafe(name: name) else { throw .invalid(path) }
         return (at, Name(String(name)))
+    }
+
+    /// An engine's administrator can forge paths. None may lead out of a cache or an archive.
+    static func isSafe(name: some StringProtocol) -> Bool {
+        !name.isEmpty && name != "." && name != ".." && !name.utf8.contains { $0 == 0 || $0 == UInt8(ascii: "/") }
     }
 }

@@ -28,7 +28,11 @@ package struct AddressRange: Sendable, Hashable {
     }
 
     /// Whether the range contains an address, which may be IPv4-mapped (`::ffff:10.0.0.1`) as on a dual-stack socket.
-    package func contains(_ address: String) -> Bool { Self.bytes(address).map { contains($0) } ?? false }
+    /// Such a client is an IPv4 client, so `::/0` does not contain it.
+    package func contains(_ address: String) -> Bool {
+        guard let other = Self.bytes(address) else { return false }
+        return contains(other) && (isIPv4 || !other.starts(with: Self.mappedPrefix) || bits >= 96)
+    }
 
     private func contains(_ address: [UInt8]) -> Bool {
         let isMapped = address.count == 16 && address.starts(with: Self.mappedPrefix)

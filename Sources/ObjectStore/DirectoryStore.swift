@@ -89,17 +89,22 @@ package struct DirectoryStore: ObjectStore {
 
     // MARK: - Files
 
+    private static let placingAttempts = 4
+
     /// Has `write` create a temporary file in the object's directory, then renames it into place.
     private func place(_ name: String, _ write: (_ temporary: String) throws -> Void) throws {
         let folder = Self.folder(of: path(name))
-        try make(folder)
         let temporary = "\(folder)/\(Self.unfinished)\(UInt64.random(in: 0 ... .max))"
         defer { unlink(temporary) }
-        do { try write(temporary) } catch {
-            // A concurrent removal of its last object may have deleted the folder.
-            guard access(folder, F_OK) != 0 else { throw error }
-            try make(folder)
-            try write(temporary)
+        for left in (0..<Self.placingAttempts).reversed() {
+            do {
+                try make(folder)
+                try write(temporary)
+                break
+            } catch {
+                // A concurrent removal of its last object may have deleted the folder, or one above it.
+                guard left > 0, access(folder, F_OK) != 0 else { throw error }
+            }
         }
         guard rename(temporary, path(name)) == 0 else { throw ObjectStoreError.system("write", path(name)) }
         try sync(folder)

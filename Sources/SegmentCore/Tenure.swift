@@ -60,7 +60,7 @@ public struct Tenure: Hashable, Sendable {
 
     /// Whether a batch of `epoch` that ends at `end` is annulled.
     ///
-    /// Stricter than ``Truncation/annuls(epoch:end:)``: the upper bound is not looked at, because a writer never
+    /// A truncation's upper bound is not looked at, because a writer never
     /// assigns an LSN beyond the bound of the truncation that ended its term. So a wrong allocation limit cannot
     /// resurrect a batch.
     public func annuls(epoch: VolumeEpoch, end: LSN) -> Bool {

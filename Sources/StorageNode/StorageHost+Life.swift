@@ -55,6 +55,11 @@ extension StorageHost {
         startWork("scrub") { [self] in runScrub() }
     }
 
+    var isStopping: Bool { stopped.isOpen }
+
+    /// Sleeps, returning early if the host stops.
+    func rest(milliseconds: Int32) { _ = stopped.wait(.milliseconds(milliseconds)) }
+
     /// Starts a thread that `stop` waits for.
     func startWork(_ name: String, _ body: @escaping @Sendable () -> Void) {
         working.add(1, ordering: .relaxed)
@@ -68,11 +73,10 @@ extension StorageHost {
     /// Waits for the background loops and copies to end, so that the directory can be reopened.
     /// - Parameter limit: how long to wait for a hung disk
     package func stop(within limit: Duration = .seconds(3)) {
-        isStopping.store(true, ordering: .releasing)
+        stopped.open()
         layering.signal()
         layered.signal()
         merging.signal()
-        ending.signal()
         server.withLock { server in
             server?.stop()
             server = nil
@@ -121,7 +125,9 @@ extension StorageHost {
             // Waiting for the end of the replay would take as much memory as the journal has payloads.
             let held = entry.record.isFloor ? segment.machine.retained : []
             segment.machine.replay(entry.record)
-            for header in held where header.end <= segment.machine.floor.lsn { state.release(header, of: segment) }
+            for header in held where header.end <= segment.machine.floor.lsn {
+                state.releasePayload(header, of: segment)
+            }
         }
     }
 
@@ -159,7 +165,7 @@ extension StorageHost {
         var ticks = 0
         // The segments of this round, each of which has its turn.
         var round: [SegmentID] = []
-        while !isStopping.load(ordering: .acquiring) {
+        while !isStopping {
             Thread.sleep(forTimeInterval: 0.1)
             ticks += 1
             // The layer thread cannot do this while it waits for a merge or a disk, which is when it matters most.

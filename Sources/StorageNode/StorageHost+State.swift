@@ -97,7 +97,7 @@ extension StorageHost {
         }
 
         /// Forgets the payload of a part that was refused or annulled, unless a segment of its group holds the part.
-        func release(_ header: BatchHeader, of segment: HostedSegment) {
+        func releasePayload(_ header: BatchHeader, of segment: HostedSegment) {
             let key = segment.id.groupKey
             let isHeld =
                 segment.machine.retains(header)
@@ -114,7 +114,7 @@ extension StorageHost {
 
         /// Removes a segment and marks it released, for operations still in progress.
         @discardableResult
-        mutating func release(_ id: SegmentID) -> HostedSegment? {
+        mutating func removeSegment(_ id: SegmentID) -> HostedSegment? {
             let segment = segments.removeValue(forKey: id)
             segment?.isReleased = true
             return segment

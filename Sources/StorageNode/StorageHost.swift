@@ -46,7 +46,7 @@ package final class StorageHost: Sendable {
     let layering = EventCount()
     let layered = EventCount()
     let merging = EventCount()
-    let ending = EventCount()
+    let stopped = Latch()
     /// How many threads work in the background.
     let working = Atomic<Int>(0)
     let workEnded = EventCount()
@@ -54,7 +54,6 @@ package final class StorageHost: Sendable {
     let server = Mutex<StorageServer?>(nil)
     /// Added to each flush by a fault.
     let delayMilliseconds = Atomic<Int>(0)
-    let isStopping = Atomic<Bool>(false)
     /// Estimated bytes not yet in layers, across all groups; a hint for back-pressure.
     let tailBytes = Atomic<Int>(0)
     /// The tails are nearly full but no layer can be cut, so appenders would wait forever. The writer's allocation
@@ -190,7 +189,7 @@ package final class StorageHost: Sendable {
                 machine.append(part.header, vdl: vdl, under: part.membership, from: .driver(connection), into: &actions)
             }
         }
-        if let taker { state.release(part.header, of: taker) }
+        if let taker { state.releasePayload(part.header, of: taker) }
     }
 
     /// Any other message to a segment. `create`: a driver's install makes the segment if the node has none.
@@ -218,7 +217,7 @@ package final class StorageHost: Sendable {
             return state.making.insert(id).inserted
         }
         guard isMissing else { return }
-        startThread("segment") { [self] in
+        startWork("segment") { [self] in
             deliver(message, to: id, from: peer, payload: payload, create: true)
             state.withLock { _ = $0.making.remove(id) }
         }
@@ -245,7 +244,7 @@ package final class StorageHost: Sendable {
             state.keep(payload, of: header, in: segment.tail)
         }
         withMachine(segment, in: &state) { machine, actions in machine.receive(message, from: peer, into: &actions) }
-        if let header = message.part { state.release(header, of: segment) }
+        if let header = message.part { state.releasePayload(header, of: segment) }
     }
 
     /// Runs `body` on a segment's machine and queues the resulting actions.
@@ -309,7 +308,7 @@ package final class StorageHost: Sendable {
             case .node(let node):
                 state.outbox.append(.message(from: id, to: node, .repair(header), payload: payload))
             }
-        case .discard(let header): state.release(header, of: segment)
+        case .discard(let header): state.releasePayload(header, of: segment)
         case .needSnapshot(let node, _):
             guard !segment.isCopying else { return }
             (segment.isCopying, segment.awaitsCopy) = (true, true)
@@ -412,7 +411,7 @@ package final class StorageHost: Sendable {
     func awaitLayers() {
         while tailBytes.load(ordering: .relaxed) > configuration.tailBytesMax,
             !isLayeringStuck.load(ordering: .relaxed),
-            !isStopping.load(ordering: .relaxed)
+            !isStopping
         {
             let seen = layered.value
             layering.signal()

@@ -8,12 +8,14 @@ package final class Latch: Sendable {
 
     package init() {}
 
+    package var isOpen: Bool { count.value != 0 }
+
     package func open() { count.signal() }
 
     /// Returns whether the latch is open, or opens within `limit`.
     package func wait(_ limit: Duration) -> Bool {
         let end = ContinuousClock.now + limit
-        while count.value == 0 {
+        while !isOpen {
             let left = Int32(clamping: Int(ContinuousClock.now.duration(to: end) / .milliseconds(1)))
             guard left > 0 else { return false }
             count.wait(seen: 0, milliseconds: left)

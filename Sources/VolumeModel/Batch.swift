@@ -39,8 +39,8 @@ public struct BatchHeader: Hashable, Sendable {
     }
 }
 
-/// The part of a log annulled by a takeover. Any batch of an epoch before `epoch` that ends in (`from`, `bound`] is
-/// void, wherever it is found.
+/// The part of a log annulled by a takeover. Any batch of an epoch before `epoch` that ends after `from` is void,
+/// wherever it is found. No such batch ends after `bound`.
 public struct Truncation: Hashable, Sendable {
     public var epoch: VolumeEpoch
     public var from: LSN
@@ -51,7 +51,4 @@ public struct Truncation: Hashable, Sendable {
         self.from = from
         self.bound = bound
     }
-
-    /// Whether this truncation annuls a batch of `epoch` ending at `end`.
-    public func annuls(epoch: VolumeEpoch, end: LSN) -> Bool { epoch < self.epoch && end > from && end <= bound }
 }

@@ -131,6 +131,12 @@ import VolumeModel
         }
     }
 
+    @Test(arguments: [20, 45] as [UInt64])
+    func `a clock that is set back twice hides no earlier writes`(second: UInt64) {
+        let timeline = Self.stamped([(10..<61, [20, 30, 50, 60]), (30..<40, []), (10..<80, [70])])
+        #expect(timeline.place(of: second * 1_000_000, before: LSN(5)) == LSN(4))
+    }
+
     @Test func `a clock that is briefly behind while the log is idle shows no later writes`() {
         let timeline = Self.stamped([(10..<61, [20, 30, 50, 60]), (10..<12, []), (63..<80, [])])
         #expect(timeline.place(of: 40_000_000, before: LSN(4)) == LSN(2))

@@ -56,6 +56,10 @@ import Testing
         #expect(try perform(.open(sealed, under: nil, context: ["b": "2", "a": "1"])).data == Data("x".utf8))
         #expect(refusal(.open(sealed, under: nil, context: ["a": "1"])) == .wrongText)
         #expect(refusal(.open(sealed, under: other, context: ["a": "1", "b": "2"])) == .wrongKey)
+        let alias = "alias/" + String(repeating: "a", count: id.count - 6)
+        _ = try perform(.setAlias(alias, of: id, isNew: true))
+        let aliased = sealed.replacing(Data(id.utf8), with: Data(alias.utf8))
+        #expect(refusal(.open(aliased, under: nil, context: ["a": "1", "b": "2"])) == .wrongText)
         #expect(refusal(.open(sealed.dropLast(), under: nil, context: ["a": "1", "b": "2"])) == .wrongText)
         #expect(refusal(.open(Data("no ciphertext".utf8), under: nil, context: [:])) == .wrongText)
     }

@@ -190,6 +190,13 @@ private struct NaiveNames {
         }
     }
 
+    @Test func `a snapshot cannot name a parent directory`() throws {
+        var bad = try sample.encoded
+        let name = try #require(bad.readableBytesView.firstRange(of: "PG".utf8))
+        bad.setString("..", at: name.lowerBound)
+        #expect(throws: NamespaceError.self) { try Namespace(decoding: bad) }
+    }
+
     @Test func `lookups return chunk groups, sizes and paths, and invalid operations fail`() throws {
         var names = try sample
         #expect(names.group(of: FileID(5), chunk: 0) == GroupID(2))

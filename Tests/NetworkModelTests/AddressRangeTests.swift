@@ -14,7 +14,7 @@ import Testing
         ("0.0.0.0/0", "203.0.113.9", true), ("0.0.0.0/0", "2001:db8::1", false),
         ("2001:db8::/33", "2001:db8:7fff::1", true),
         ("2001:db8::/33", "2001:db8:8000::1", false), ("10.0.0.0/8", "::ffff:10.0.0.1", true),
-        ("10.0.0.0/8", "ten", false),
+        ("10.0.0.0/8", "ten", false), ("::/0", "::ffff:10.0.0.1", false), ("::ffff:0:0/96", "::ffff:10.0.0.1", true),
     ])
     func `a range contains the addresses that share its prefix`(range: String, address: String, isIn: Bool) throws {
         #expect(try Self.range(range).contains(address) == isIn)

@@ -34,7 +34,7 @@ final class StoreFile: Sendable {
         var pauses = mode == .read ? 0 : shortagePauses
         while true {
             do throws(LayerStoreError) { return try openOnce(path, mode, on: disk) } catch {
-                guard error.shortage != nil, pauses > 0 else { throw error }
+                guard error.shortageErrno != nil, pauses > 0 else { throw error }
             }
             pauses -= 1
             usleep(10_000)

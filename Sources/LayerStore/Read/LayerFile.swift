@@ -78,7 +78,7 @@ final class LayerFile: Sendable {
         } catch .damaged(_, _, let what) {
             return LayerFile(damaged: layer.number, identity, what)
         } catch {
-            guard error.shortage == nil else { throw error }
+            guard error.shortageErrno == nil else { throw error }
             return LayerFile(damaged: layer.number, identity, "\(error)")
         }
     }
@@ -138,7 +138,7 @@ final class LayerFile: Sendable {
         do throws(LayerStoreError) {
             sealed = try file.read(at: row.offset, count: Int(row.length))
         } catch {
-            if let errno = error.shortage { throw .shortage(errno: errno) }
+            if let errno = error.shortageErrno { throw .shortage(errno: errno) }
             throw .damaged(layer: number, chunk: UInt32(index), what: "\(error)")
         }
         guard let sealed,
@@ -160,14 +160,14 @@ final class LayerFile: Sendable {
             let file = try directory.open(name)
             keptOpen.withLock { $0 = file }
             return true
-        } catch { return error.shortage == nil }
+        } catch { return error.shortageErrno == nil }
     }
 
     private func open(in directory: StoreDirectory) throws(LayerStoreError) -> StoreFile {
         // Try the path before `keptOpen`, because the file may be unlinked in between. Names are never reused.
         do { return try directory.open(name) } catch {
             if let kept = keptOpen.withLock({ $0 }) { return kept }
-            if let errno = error.shortage { throw .shortage(errno: errno) }
+            if let errno = error.shortageErrno { throw .shortage(errno: errno) }
             throw .damaged(layer: number, chunk: nil, what: "\(error)")
         }
     }

@@ -167,7 +167,7 @@ extension LayerStore {
                         continue
                     }
                     let namespace: Namespace
-                    do { namespace = try self.namespace(in: set, at: point).1 } catch LayerStoreError.notRetained {
+                    do { namespace = try self.namespace(in: set, at: point) } catch LayerStoreError.notRetained {
                         continue
                     }
                     made.append(try writeNamespace(namespace, at: point, twins))
@@ -195,7 +195,7 @@ extension LayerStore {
         guard later.bytes(of: .records) > max(limits.recordBytes, newest?.bytes ?? 0), let lsn = later.last?.layer.end
         else { return .none }
         let twins = twins()
-        let made = try writeNamespace(try namespace(in: set, at: lsn).1, at: lsn, twins)
+        let made = try writeNamespace(try namespace(in: set, at: lsn), at: lsn, twins)
         // Keep the last round's snapshots, which replace retired deltas.
         let former = set.namespaces.filter { $0.layer.end > set.retiredLSN }.map(\.layer.number)
         try twins.commit([made]) { set, made, own in set.replace(own(former), with: made) }

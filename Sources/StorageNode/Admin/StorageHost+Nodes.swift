@@ -66,7 +66,7 @@ extension StorageHost {
     /// Drops what is known of a node's segments, as its crash would.
     func forget(_ node: NodeID, in state: inout State) {
         for id in state.segments.keys where id.node == node {
-            if let segment = state.release(id) {
+            if let segment = state.removeSegment(id) {
                 state.abandoned[node, default: []].append(segment.layers)
             }
         }

@@ -35,7 +35,7 @@ extension StorageHost {
     package func removeVolume(_ volume: VolumeID) throws {
         try noteRemoval(of: volume)
         releasingExports { state in
-            for id in state.segments.keys where id.volume == volume { state.release(id) }
+            for id in state.segments.keys where id.volume == volume { state.removeSegment(id) }
             for key in state.tails.keys where key.volume == volume { state.tails[key] = nil }
             // These hold files open.
             for node in state.abandoned.keys {

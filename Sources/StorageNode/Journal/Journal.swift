@@ -21,7 +21,7 @@ package import VolumeModel
 /// halves in separate blocks. Promises, tenures and floors are in both. If more nodes take part than a zone has, the
 /// second half has the batches of half of them.
 ///
-/// Not thread-safe: the owner (`StorageHost`) calls it under its flush lock.
+/// Not thread-safe: the owner (`StorageHost`) calls it under its device lock.
 package final class Journal {
     /// The size of one file, bytes.
     package static let fileBytes = 64 << 20

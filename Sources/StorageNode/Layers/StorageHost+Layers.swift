@@ -24,7 +24,7 @@ extension StorageHost {
     func runLayers() {
         bx_thread_is_background()
         var pace = AppendPace()
-        while !isStopping.load(ordering: .acquiring) {
+        while !isStopping {
             let seen = layering.value
             // Cutting competes with commits for the device and a CPU. Under load, let a burst of up to two layers
             // finish before the first cut.

@@ -25,7 +25,7 @@ extension StorageHost {
         var pace = AppendPace()
         var postponed: Set<GroupKey> = []
         var retries = RetrySchedule<SegmentID>()
-        while !isStopping.load(ordering: .acquiring) {
+        while !isStopping {
             resumeMerging(of: retries.due(among: state.withLock { $0.cramped }, now: bx_monotonic_ns()))
             let seen = merging.value
             // Take the set before processing it, so that layers cut meanwhile are not missed.
@@ -72,7 +72,7 @@ extension StorageHost {
         let cramped = state.withLock { $0.cramped }
         var ids = nodes.map { key.segment(on: $0) }.filter { !cramped.contains($0) }[...]
         var merged = Merged.all
-        while let id = ids.first, !isStopping.load(ordering: .relaxed) {
+        while let id = ids.first, !isStopping {
             let isBusy = isBusy(&pace)
             let work = mergeStep.withLock { _ in merge(id, with: ids.dropFirst(), isWriterBusy: isBusy) }
             if work?.hasMore == true {

@@ -27,7 +27,7 @@ extension StorageHost {
 
     /// Copies on a thread of its own, and goes on with the next segment.
     private func copyNext() {
-        guard !isStopping.load(ordering: .acquiring), let (id, node) = state.withLock({ $0.copies.next() }) else {
+        guard !isStopping, let (id, node) = state.withLock({ $0.copies.next() }) else {
             return
         }
         startWork("copy") { [self] in
@@ -44,7 +44,7 @@ extension StorageHost {
             try copySegment(segment, from: node)
             logger.notice("segment copied", metadata: ["segment": "\(id)", "from": "\(node)"])
         } catch {
-            guard !isStopping.load(ordering: .acquiring) else { return }
+            guard !isStopping else { return }
             logger.error("cannot copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
             try? endCopy(of: segment, patience: 1)
@@ -83,7 +83,7 @@ extension StorageHost {
         description.layeredLSN = max(description.layeredLSN, own.lsn)
         let importer = try segment.layers.importer(description)
         while let (layer, offset) = importer.wanted {
-            guard !isStopping.load(ordering: .acquiring) else { throw CallFailure("the process is stopping") }
+            guard !isStopping else { throw CallFailure("the process is stopping") }
             do {
                 let bytes = try ask(
                     .layerContent(copy: copy, layer: layer, offset: offset, count: Self.copyBytes), of: node)
@@ -127,7 +127,7 @@ extension StorageHost {
                 segment.isCopying = patience > 0 && !segment.isReleased && segment.mayLackPayloads
                 return segment.isCopying
             }
-            guard isBehind, !isStopping.load(ordering: .acquiring) else { return }
+            guard isBehind, !isStopping else { return }
             if let draft = try draftLayer(segment), try cutLayer(segment, draft) { continue }
             patience -= 1
             usleep(100_000)
@@ -138,7 +138,7 @@ extension StorageHost {
     func endCopies(of segments: [HostedSegment]) {
         guard !segments.isEmpty else { return }
         startWork("copy") { [self] in
-            for segment in segments where !isStopping.load(ordering: .acquiring) {
+            for segment in segments where !isStopping {
                 do { try endCopy(of: segment) } catch {
                     logger.error(
                         "segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])

@@ -49,7 +49,7 @@ extension StorageHost {
     /// disk may hang and a node must first replay its journal.
     func runRetries() {
         var (nodes, repairs) = (RetrySchedule<NodeID>(), RetrySchedule<SegmentID>())
-        while !isStopping.load(ordering: .acquiring) {
+        while !isStopping {
             let (failed, unrepaired) = state.withLock { (Set($0.failed.keys), $0.unrepaired) }
             for node in nodes.due(among: failed, now: bx_monotonic_ns()) { bringBack(node) }
             repairs.forget(except: unrepaired)

@@ -89,7 +89,7 @@ extension StorageHost {
         askPeers { !$0.isEmpty }
         if witnessCount == 0 { logger.warning("no other zone answers; serving nobody until one does") }
         while witnessCount == 0 {
-            if isStopping.load(ordering: .acquiring) { return }
+            if isStopping { return }
             askPeers { !$0.isEmpty }
         }
         askPeers { $0.count >= links.count }
@@ -100,7 +100,7 @@ extension StorageHost {
         }
         isWitnessed.open()
         for node in nodes { leaveLineage(with: node) }
-        while !isStopping.load(ordering: .acquiring) {
+        while !isStopping {
             rest(milliseconds: configuration.generationMilliseconds)
             advance(since: &journaled)
             let end = ContinuousClock.now + Self.witnessLimit
@@ -131,7 +131,7 @@ extension StorageHost {
     private func askPeers(until suffice: ([Lineage.DirectoryID: UInt64]) -> Bool) {
         let end = ContinuousClock.now + Self.witnessLimit
         func isDone() -> Bool { suffice(state.withLock { $0.witnesses }) || .now >= end }
-        while !isDone(), !isStopping.load(ordering: .acquiring) { askOnce(until: isDone) }
+        while !isDone(), !isStopping { askOnce(until: isDone) }
     }
 
     /// Polls for the answers, so that a peer with a hung disk does not hide those of the other.
@@ -144,7 +144,7 @@ extension StorageHost {
                 if var bytes = try? answer.get(), let peer = Lineage(readingFrom: &bytes) { compare(with: peer) }
                 return true
             }
-        } while !calls.isEmpty && !isDone() && !isStopping.load(ordering: .acquiring)
+        } while !calls.isEmpty && !isDone() && !isStopping
     }
 
     private func compare(with peer: Lineage) {

@@ -28,14 +28,14 @@ extension StorageHost {
         bx_thread_is_background()
         let period = Duration.seconds(configuration.scrubSeconds)
         var audited = ContinuousClock.now
-        while !isStopping.load(ordering: .acquiring) {
+        while !isStopping {
             // Shuffled, or a process that always restarts within a pass would never reach the last segments.
             let ids = state.withLock { state in state.segments.keys.shuffled() }
             let pause = Int32(clamping: configuration.scrubSeconds * 1000 / max(1, ids.count))
             rest(milliseconds: pause)
-            for id in ids where !isStopping.load(ordering: .acquiring) {
+            for id in ids where !isStopping {
                 var position = ScrubPosition()
-                while !isStopping.load(ordering: .acquiring), let next = scrub(id, from: position)?.next {
+                while !isStopping, let next = scrub(id, from: position)?.next {
                     position = next
                     rest(milliseconds: Self.scrubPause)
                 }
@@ -48,15 +48,6 @@ extension StorageHost {
                 }
                 rest(milliseconds: pause)
             }
-        }
-    }
-
-    /// Sleeps, returning early if the host stops.
-    func rest(milliseconds: Int32) {
-        let end = bx_monotonic_ns() + Int64(milliseconds) * 1_000_000
-        while !isStopping.load(ordering: .acquiring), bx_monotonic_ns() < end {
-            let seen = ending.value
-            ending.wait(seen: seen, milliseconds: min(1000, milliseconds))
         }
     }
 

@@ -80,6 +80,7 @@ private func readDevice(
         }
         if got > 0 { failures = 0 }
         if got > 0 || failure == EINTR { continue }
+        if failure != 0, failure != EIO { throw StorageFailure("read", path: path, errno: failure) }
         guard failure == EIO, patches < patching.blocksMax(of: length) else { break }
         // One bad block must not take the others with it, and a transient error must not take any.
         (most, failures) = (unreadableBytes, failures + 1)

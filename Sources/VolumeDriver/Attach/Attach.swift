@@ -63,9 +63,7 @@ extension VolumeDriver {
         let warm = kept(note, namespace)
         let attachment = try warm ?? layOutCache(namespace)
         try core.withLock { core throws(DriverError) in
-            // The driver may have been abandoned in the meantime.
-            if let failure = core.failure { throw DriverError(failure) }
-            core.phase = .attached
+            try core.noteAttached()
             core.prefetch = PrefetchPlan(budget: warm == nil ? prefetchBudget : 0)
         }
         startServing()
@@ -117,7 +115,7 @@ extension VolumeDriver {
             core.counterparts = Counterparts(lastMounted: namespace.maximumFileID)
         }
         let attachment = try layOutCache(namespace)
-        core.withLock { $0.phase = .attached }
+        try core.withLock { core throws(DriverError) in try core.noteAttached() }
         startServing()
         startKeeper()
         return attachment
@@ -171,5 +169,13 @@ extension VolumeDriver {
         // Vacancies count, because they may have been filled unknown to these nodes.
         let members = max(Set(found.good.flatMap(\.sets).joined()).count, Membership.copies)
         return (vdl, end, found.good.count, members)
+    }
+}
+
+extension VolumeDriver.Core {
+    /// - Throws: if the driver has been abandoned in the meantime
+    fileprivate mutating func noteAttached() throws(DriverError) {
+        if let failure { throw DriverError(failure) }
+        phase = .attached
     }
 }

@@ -40,12 +40,16 @@ extension VolumeDriver {
     ///
     /// Lists the directory, because files created by a mount's engine are in no namespace. Local names are skipped:
     /// such a file may have the inode of a volume file that was removed without the shim.
-    func cachedFiles(_ ring: Ring) -> [CachedFile] {
+    ///
+    /// - Parameter onFailure: called if a directory cannot be listed
+    func cachedFiles(_ ring: Ring, onFailure: () -> Void = {}) -> [CachedFile] {
         var files: [CachedFile] = []
         var directories = [""]
         asOwner {
             while let directory = directories.popLast(), !keeper.isStopping {
-                for name in (try? Directory.names(in: "\(root)/\(directory)")) ?? [] {
+                let names = try? Directory.names(in: "\(root)/\(directory)")
+                if names == nil, !PrivateFile.isAbsent("\(root)/\(directory)") { onFailure() }
+                for name in names ?? [] {
                     if configuration.localNames.contains(where: { fnmatch($0, name, 0) == 0 }) { continue }
                     let path = directory + name
                     var info = stat()

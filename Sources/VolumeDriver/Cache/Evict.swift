@@ -53,7 +53,8 @@ extension VolumeDriver {
         }
         let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
         guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return true }
-        let files = cachedFiles(ring)
+        var isComplete = true
+        let files = cachedFiles(ring) { isComplete = false }
         let used = files.reduce(0) { $0 + $1.bytes }
         eviction.budget.measure(used: used, admitted: admitted, now: now)
         guard eviction.budget.needsSweep(used: used, on: disk, now: now) else { return true }
@@ -66,7 +67,7 @@ extension VolumeDriver {
         core.withLock { $0.intakeMax.sweep = intakeMax }
         defer { core.withLock { $0.intakeMax.sweep = .max } }
         var sweep = ClockSweep(freeing: used - CacheBudget.target(under: limit))
-        let candidates = evictable(among: files)
+        let candidates = evictable(among: files, areAll: isComplete)
         while sweep.beginLap() {
             guard circle(candidates, &eviction, &sweep, ring) else { return false }
         }
@@ -74,12 +75,14 @@ extension VolumeDriver {
         return true
     }
 
-    /// - Parameter files: sorted by id, which is the order of their creation
-    private func evictable(among files: [CachedFile]) -> [CachedFile] {
+    /// - Parameters:
+    ///   - files: sorted by id, which is the order of their creation
+    ///   - areAll: false if some may be missing, and a hold with them
+    private func evictable(among files: [CachedFile], areAll: Bool) -> [CachedFile] {
         func matching(_ patterns: [String]) -> [CachedFile] {
             files.filter { file in patterns.contains { fnmatch($0, file.path, Self.extendedMatch) == 0 } }
         }
-        let isHeld = !matching(configuration.logHolds).isEmpty
+        let isHeld = areAll ? !matching(configuration.logHolds).isEmpty : !configuration.logHolds.isEmpty
         // A hold also covers the logs' companions, such as PostgreSQL's `.partial` and `.history` files.
         let logs = matching(configuration.logs.map { isHeld ? $0 + "?(.*)" : $0 })
         let kept = Set(logs.suffix(isHeld ? .max : Self.currentLogFiles).map(\.id))

@@ -82,13 +82,6 @@ final class BatchBuilder {
         return (from, position, taken)
     }
 
-    /// Skips a gap in the LSNs. Call only between batches.
-    func skip(to position: LSN) {
-        precondition(isEmpty && position >= self.position)
-        self.position = position
-        start = position
-    }
-
     private func part(_ group: GroupID) -> Part {
         if let found = parts.first(where: { $0.group == group }) { return found }
         let made = Part(group)

@@ -74,7 +74,8 @@ extension VolumeDriver {
     /// - Returns: false if there is nothing to do now
     func prefetchSome() -> Bool {
         let work = core.withLock { core -> (ring: Ring, file: FileID, offset: UInt64)? in
-            guard core.phase == .attached, let ring = core.ring, let next = core.prefetch.next else { return nil }
+            guard core.phase == .attached, !core.isCacheOverrun, let ring = core.ring, let next = core.prefetch.next
+            else { return nil }
             return (ring, next.id, next.offset)
         }
         guard let work, !work.ring.isFetchAwaited, core.withLock({ $0.hintsUnderWay == 0 }) else { return false }
