@@ -44,11 +44,7 @@ package enum CBORCodec {
         var writer = Writer(model: model)
         writer.begin(5, 2)
         for text in ["__type", model.errorShape(of: error.code), "message", error.message] { writer.write(text) }
-        var answer = message(status: error.status, writer.bytes)
-        if model.isQueryCompatible {
-            answer.headers["x-amzn-query-error"] = "\(error.code);\(error.isSenderFault ? "Sender" : "Receiver")"
-        }
-        return answer
+        return message(status: error.status, writer.bytes)
     }
 
     private static func message(status: Int, _ body: [UInt8]) -> HTTPResponseMessage {

@@ -22,21 +22,6 @@ package enum JSONCodec {
         return try value(json, model.shape(named: operation.input), model, at: "") ?? .structure([:])
     }
 
-    /// Decodes a body that carries only the given members of an input.
-    static func decode(
-        _ body: [UInt8], members: [Shape.Member], model: ServiceModel
-    ) throws(AWSError) -> [String: AWSValue] {
-        var parser = JSONParser(body)
-        let json = body.isEmpty ? .object([:]) : try parser.document()
-        return try value(json, .structure(members), model, at: "")?.structure ?? [:]
-    }
-
-    static func bytes(of value: AWSValue, _ shape: Shape, _ model: ServiceModel) -> [UInt8] {
-        var bytes: [UInt8] = []
-        write(value, shape, model, into: &bytes)
-        return bytes
-    }
-
     /// Encodes an operation's response.
     ///
     /// - Precondition: the value has the operation's output shape
@@ -46,9 +31,10 @@ package enum JSONCodec {
         return bytes
     }
 
-    package static func error(_ error: AWSError) -> [UInt8] {
+    /// - Parameter type: the name of the error's shape, if that is not its code
+    package static func error(_ error: AWSError, type: String? = nil) -> [UInt8] {
         var bytes = Array("{\"__type\":".utf8)
-        quote(error.code, into: &bytes)
+        quote(type ?? error.code, into: &bytes)
         bytes += ",\"message\":".utf8
         quote(error.message, into: &bytes)
         bytes.append(UInt8(ascii: "}"))

@@ -39,16 +39,7 @@ package indirect enum Shape: Sendable {
         package var isRequired: Bool
         /// Whether the value must be kept out of logs.
         package var isSecret: Bool
-        /// In REST protocols.
-        package var location: Location
         package var target: Reference
-    }
-
-    package enum Location: String, Sendable {
-        case body, header, headers, payload
-        case label = "uri"
-        case query = "querystring"
-        case status = "statusCode"
     }
 
     /// A primitive, or the name of a shape in the same table.
@@ -64,9 +55,9 @@ package struct Operation: Sendable {
     package var output: String?
     /// The element that wraps an XML answer's members.
     package var resultWrapper: String?
-    /// In REST protocols: the method, the template of path and query, and the status of an answer.
+    /// In REST protocols: the request's method and path, and the response's status.
     package var method: String?
-    package var uri: String?
+    package var path: String?
     package var status = 200
 }
 
@@ -84,8 +75,8 @@ package struct ErrorShape: Sendable, Equatable {
 ///     service|version|signing|namespace|target VALUE
 ///     protocol query|ec2|json VERSION|rest-json|smithy-rpc-v2-cbor
 ///                                 with several, a request uses the first that matches
-///     operation NAME INPUT|- OUTPUT|- WRAPPER|- [METHOD URI STATUS]
-///     structure NAME MEMBER…      MEMBER is NAME[@WIRE][^QUERY][/LOCATION]:TYPE[!][*]   (! required, * secret)
+///     operation NAME INPUT|- OUTPUT|- WRAPPER|- [METHOD PATH STATUS]
+///     structure NAME MEMBER…      MEMBER is NAME[@WIRE][^QUERY]:TYPE[!][*]   (! required, * secret)
 ///                                 QUERY defaults to WIRE, capitalized in EC2's protocol
 ///     list NAME TYPE ITEMNAME [flat]
 ///     map NAME KEYTYPE VALUETYPE KEYNAME VALUENAME [flat]
@@ -181,7 +172,7 @@ package struct ServiceModel: Sendable {
             let optional = words.map { $0 == "-" ? nil : $0 }
             operations[words[0]] = Operation(
                 name: words[0], input: optional[1], output: optional[2], resultWrapper: optional[3],
-                method: words.count > 4 ? words[4] : nil, uri: words.count > 5 ? words[5] : nil,
+                method: words.count > 4 ? words[4] : nil, path: words.count > 5 ? words[5] : nil,
                 status: words.count > 6 ? Int(words[6]) ?? 200 : 200)
         case "structure": shapes[words[0]] = .structure(words.dropFirst().map { member($0) })
         case "list":
@@ -229,18 +220,12 @@ package struct ServiceModel: Sendable {
         if isSecret { type = type.dropLast() }
         let isRequired = type.hasSuffix("!")
         if isRequired { type = type.dropLast() }
-        var names = text[..<colon]
-        var location = Shape.Location.body
-        if let slash = names.firstIndex(of: "/") {
-            location = Shape.Location(rawValue: String(names[slash...].dropFirst())) ?? .body
-            names = names[..<slash]
-        }
-        let query = names.split(separator: "^", maxSplits: 1)
+        let query = text[..<colon].split(separator: "^", maxSplits: 1)
         let wire = query[0].split(separator: "@", maxSplits: 1)
         let wireName = String(wire.last ?? query[0])
         let formName = wireProtocol == .ec2 ? wireName.prefix(1).uppercased() + wireName.dropFirst() : wireName
         return Shape.Member(
             name: String(wire[0]), wireName: wireName, queryName: query.count > 1 ? String(query[1]) : formName,
-            isRequired: isRequired, isSecret: isSecret, location: location, target: Self.reference(type))
+            isRequired: isRequired, isSecret: isSecret, target: Self.reference(type))
     }
 }

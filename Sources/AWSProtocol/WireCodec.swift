@@ -15,10 +15,8 @@ package enum WireCodec {
             }
             return (operation, try JSONCodec.decode(request.body, of: operation, model: model))
         case .restJSON:
-            guard let (operation, labels) = RestJSONCodec.operation(of: request, model: model) else {
-                throw unknownPath(request)
-            }
-            return (operation, try RestJSONCodec.decode(request, of: operation, labels: labels, model: model))
+            guard let operation = RestJSONCodec.operation(of: request, model: model) else { throw unknownPath(request) }
+            return (operation, try JSONCodec.decode(request.body, of: operation, model: model))
         case .cbor:
             guard let operation = CBORCodec.operation(of: request, model: model) else { throw unknownPath(request) }
             return (operation, try CBORCodec.decode(request.body, of: operation, model: model))
@@ -38,7 +36,7 @@ package enum WireCodec {
             guard let action = try? QueryCodec.Parameters(form: form(of: request))["Action"] else { return nil }
             return model.operations[action]
         case .json: return JSONCodec.operation(target: request.header("x-amz-target") ?? "", model: model)
-        case .restJSON: return RestJSONCodec.operation(of: request, model: model)?.operation
+        case .restJSON: return RestJSONCodec.operation(of: request, model: model)
         case .cbor: return CBORCodec.operation(of: request, model: model)
         }
     }
@@ -92,9 +90,14 @@ package enum WireCodec {
                 body: XMLCodec.error(error, model: model, requestID: requestID))
         case .json(let version):
             answer = HTTPResponseMessage(
-                status: error.status, contentType: "application/x-amz-json-\(version)", body: JSONCodec.error(error))
+                status: error.status, contentType: "application/x-amz-json-\(version)",
+                body: JSONCodec.error(error, type: model.isQueryCompatible ? model.errorShape(of: error.code) : nil))
         case .restJSON: answer = RestJSONCodec.error(error)
         case .cbor: answer = CBORCodec.error(error, model: model)
+        }
+        // For SDKs that have moved on from the query protocol, but report the codes that it had.
+        if model.isQueryCompatible, model.wireProtocol != .query {
+            answer.headers["x-amzn-query-error"] = "\(error.code);\(error.isSenderFault ? "Sender" : "Receiver")"
         }
         answer.headers["x-amzn-requestid"] = requestID
         return answer

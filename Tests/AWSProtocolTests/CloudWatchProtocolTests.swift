@@ -52,7 +52,7 @@ import Testing
             ("ResourceNotFound", "ResourceNotFound", "Sender"), ("LimitExceededFault", "LimitExceeded", "Sender"),
             ("InternalServiceFault", "InternalServiceError", "Receiver"), ("Unheard", "Unheard", "Sender"),
         ] {
-            let answer = CBORCodec.error(AWSError(.cloudWatch, shape, "no"), model: .cloudWatch)
+            let answer = WireCodec.error(AWSError(.cloudWatch, shape, "no"), model: .cloudWatch, requestID: "1")
             let body = Self.joined(
                 [0xa2], Self.text("__type"), Self.text(shape), Self.text("message"), Self.text("no"))
             #expect(answer.body == body)

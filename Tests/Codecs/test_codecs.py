@@ -27,8 +27,7 @@ OPERATIONS = int(os.environ.get("CODEC_OPERATIONS", 60))
 SERVICES = [
     ("rds", "query"), ("sts", "query"), ("iam", "query"), ("ec2", "ec2"), ("kms", "json"), ("secretsmanager", "json"),
     ("logs", "json"), ("cloudwatch", "json"), ("cloudwatch", "query"), ("cloudwatch", "smithy-rpc-v2-cbor"),
-    ("gamelift", "smithy-rpc-v2-cbor"), ("sns", "query"),
-    ("rds-data", "rest-json"), ("lambda", "rest-json"), ("dsql", "rest-json"), ("batch", "rest-json")]
+    ("gamelift", "smithy-rpc-v2-cbor"), ("sns", "query"), ("rds-data", "rest-json")]
 
 
 def deriver():
@@ -57,31 +56,26 @@ class Values:
     def __init__(self, rng):
         self.rng = rng
 
-    def make(self, shape, depth=0, place=None):
+    def make(self, shape, depth=0):
         kind = shape.type_name
         if kind == "structure":
             chosen = [
-                name for name, member in shape.members.items()
-                if name in shape.required_members or member.serialization.get("location") == "statusCode" or depth < 4 and self.rng.random() < 0.6]
+                name for name in shape.members if name in shape.required_members or depth < 4 and self.rng.random() < 0.6]
             # Form encoding cannot represent an empty structure.
             if not chosen and depth:
                 chosen = list(shape.members)[:1]
-            return {
-                name: self.make(shape.members[name], depth + 1, shape.members[name].serialization.get("location"))
-                for name in chosen}
+            return {name: self.make(shape.members[name], depth + 1) for name in chosen}
         if kind == "list":
             if depth > 5:
                 return []
-            return [self.make(shape.member, depth + 1, place) for _ in range(self.rng.randint(1, 3))]
+            return [self.make(shape.member, depth + 1) for _ in range(self.rng.randint(1, 3))]
         if kind == "map":
             return {} if depth > 5 else {
-                f"k{n}": self.make(shape.value, depth + 1, place) for n in range(self.rng.randint(1, 2))}
+                f"k{n}": self.make(shape.value, depth + 1) for n in range(self.rng.randint(1, 2))}
         if kind in ("string", "character"):
             if getattr(shape, "enum", None):
                 return self.rng.choice(shape.enum)
-            return self.rng.choice(["x", "y-1", "abc"] if place in ("header", "headers") else self.TEXTS)
-        if place == "statusCode":
-            return self.rng.choice([200, 201, 202])
+            return self.rng.choice(self.TEXTS)
         if kind == "integer":
             return self.rng.randint(-2**31, 2**31 - 1)
         if kind == "long":
@@ -147,12 +141,6 @@ def is_plain(shape, seen=()):
     return is_plain(shape.member if shape.type_name == "list" else shape.value, seen)
 
 
-def has_raw_payload(shape):
-    """Whether the body is a single raw member. botocore always reads that as text, even if it is a blob or absent."""
-    payload = shape.serialization.get("payload") if shape else None
-    return payload is not None and shape.members[payload].type_name in ("blob", "string")
-
-
 @pytest.mark.parametrize("service, protocol", SERVICES)
 def test_against_botocore(service, protocol, probe, tmp_path):
     derive = deriver()
@@ -179,7 +167,7 @@ def test_against_botocore(service, protocol, probe, tmp_path):
             assert answer.get("operation") == name, (where, answer, written)
             assert cleaned(from_probe(answer["input"])) == cleaned(parameters), where
             checked += 1
-        if is_plain(operation.output_shape) and not has_raw_payload(operation.output_shape):
+        if is_plain(operation.output_shape):
             output = values.make(operation.output_shape) if operation.output_shape else {}
             answer = probe(table=str(table), operation=name, output=to_probe(output))
             assert "status" in answer, (where, answer)
@@ -200,10 +188,8 @@ def request(written):
         body = urllib.parse.urlencode(body, doseq=True)
     if isinstance(body, str):
         body = body.encode()
-    path, _, query = written["url_path"].partition("?")
-    more = urllib.parse.urlencode(written["query_string"] or {}, doseq=True, quote_via=urllib.parse.quote)
     return {
-        "method": written["method"], "path": path, "query": "&".join(part for part in (query, more) if part),
+        "method": written["method"], "path": written["url_path"], "query": "",
         "headers": {key: value.decode() if isinstance(value, bytes) else str(value) for key, value in headers.items()},
         "body": base64.b64encode(body or b"").decode()}
 

@@ -67,6 +67,7 @@ import Testing
         #expect(found.body == Array(#"{"CompositeAlarms":[],"MetricAlarms":[]}"#.utf8))
         let refused = await answer("DeleteAlarms", #"{"AlarmNames":["x"]}"#)
         #expect(refused.status == 404 && refused.contentType == "application/x-amz-json-1.0")
+        #expect(refused.headers["x-amzn-query-error"] == "ResourceNotFound;Sender")
     }
 
     @Test func `a form is answered with XML`() async {
