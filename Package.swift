@@ -155,11 +155,12 @@ let package = Package(
             name: "Region",
             dependencies: [
                 "AWSProtocol", "Backup", "ObjectStore", "Endpoints", "Engines", "StorageNode", "VolumeDriver",
-                "NamespaceCore", "LogWire", "Keyring", "PostgresWire", "ProxyCore", "VolumeModel", "NetworkModel",
-                "CBorealis", "ClientText", "Files", "Threads", nioCore, x509, asn1, crypto, grdb, logging,
+                "NamespaceCore", "LogWire", "Keyring", "ProxyCore", "VolumeModel", "NetworkModel", "CBorealis",
+                "ClientText", "Files", "Threads", nioCore, x509, asn1, crypto, grdb, logging,
             ], swiftSettings: management),
         .target(
-            name: "SQLClient", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "Engines", nioCore],
+            name: "SQLClient",
+            dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "ClientText", "Engines", nioCore],
             swiftSettings: house),
         .target(
             name: "ControlPlane",
@@ -187,7 +188,8 @@ let package = Package(
         .executableTarget(name: "codecprobe", dependencies: ["AWSProtocol"], swiftSettings: house),
         .executableTarget(name: "simulate", dependencies: ["SimulationKit", arguments], swiftSettings: house),
         .target(
-            name: "FuzzKit", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "SimulationKit", nioCore],
+            name: "FuzzKit",
+            dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "ClientText", "SimulationKit", nioCore],
             swiftSettings: house),
         .executableTarget(name: "fuzz", dependencies: ["FuzzKit", arguments], swiftSettings: house),
         // Tests.
@@ -209,7 +211,7 @@ let package = Package(
             dependencies: ["Endpoints", "NetworkModel", "CBorealis", nioCore, nioEmbedded, nioPosix, logging]),
         .testTarget(name: "SegmentCoreTests", dependencies: ["SegmentCore", "VolumeModel"]),
         .testTarget(name: "QuorumCoreTests", dependencies: ["QuorumCore", "SegmentCore", "VolumeModel"]),
-        .testTarget(name: "PostgresWireTests", dependencies: ["PostgresWire", nioCore]),
+        .testTarget(name: "PostgresWireTests", dependencies: ["PostgresWire", "ClientText", nioCore]),
         .testTarget(name: "MySQLWireTests", dependencies: ["MySQLWire", crypto, nioCore]),
         .testTarget(
             name: "ProxyCoreTests",
@@ -231,8 +233,8 @@ let package = Package(
         .testTarget(
             name: "RegionTests",
             dependencies: [
-                "CBorealis", "COpenSSL", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode", "VolumeDriver",
-                "VolumeModel", "Files", "Threads", crypto, memoryLogging, logging, x509,
+                "CBorealis", "COpenSSL", "ClientText", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode",
+                "VolumeDriver", "VolumeModel", "Files", "Threads", crypto, memoryLogging, logging, x509,
             ]),
         // The driver's tests run real storage nodes, so the two share a target and its fixtures.
         .testTarget(

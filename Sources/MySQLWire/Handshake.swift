@@ -173,10 +173,13 @@ extension MySQLHandshakeResponse {
             let user = rest.readZeroTerminated(), let length = rest.readInteger(as: UInt8.self),
             let answer = rest.readBytes(length: Int(length)), let database = rest.readZeroTerminated()
         else { return nil }
-        let collation = rest.readInteger(endianness: .little, as: UInt16.self) ?? 45
+        // A login has only one byte for it. MariaDB's NO PAD collations are 1024 above their counterparts, and MySQL's
+        // larger ids all belong to utf8mb4, as does the default.
+        let id = rest.readInteger(endianness: .little, as: UInt16.self) ?? 45
+        let collation = UInt8(exactly: id & ~1024) ?? 45
         let plugin = rest.readZeroTerminated()
         self.init(
-            capabilities: capabilities, collation: UInt8(truncatingIfNeeded: collation), user: user,
+            capabilities: capabilities, collation: collation, user: user,
             authentication: answer, database: database.isEmpty ? nil : database, plugin: plugin)
     }
 }

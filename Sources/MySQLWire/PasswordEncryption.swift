@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import CryptoExtras
 import Foundation
 
@@ -36,20 +37,11 @@ public enum PasswordEncryption {
 
         /// Returns the password without its zero terminator, or nil if the bytes do not decrypt to a password.
         public func decrypt(_ bytes: [UInt8], challenge: [UInt8]) -> [UInt8]? {
-            guard let key = try? _RSA.Encryption.PrivateKey(pemRepresentation: privateKey.text),
+            guard let key = try? _RSA.Encryption.PrivateKey(pemRepresentation: privateKey.reveal()),
                 let obscured = try? key.decrypt(bytes, padding: .PKCS1_OAEP), !challenge.isEmpty
             else { return nil }
             let clear = obscured.enumerated().map { $1 ^ challenge[$0 % challenge.count] }
             return clear.last == 0 ? Array(clear.dropLast()) : nil
         }
-    }
-
-    /// Prints as `<redacted>`, to keep the value out of logs.
-    private struct Secret: Sendable, CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
-        let text: String
-        init(_ text: String) { self.text = text }
-        var description: String { "<redacted>" }
-        var debugDescription: String { "<redacted>" }
-        var customMirror: Mirror { Mirror(self, children: []) }
     }
 }

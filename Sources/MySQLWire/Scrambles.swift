@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Crypto
 
 /// The digests of the password plugins.
@@ -26,7 +27,7 @@ public enum MySQLScrambles {
     public static func verifyNative(_ answer: [UInt8], challenge: [UInt8], stored: [UInt8]) -> Bool {
         guard answer.count == 20 else { return false }
         let once = exclusiveOr(answer, Array(Insecure.SHA1.hash(data: challenge + stored)))
-        return equal(Array(Insecure.SHA1.hash(data: once)), stored)
+        return Array(Insecure.SHA1.hash(data: once)).equalsInConstantTime(stored)
     }
 
     /// `SHA256(password) XOR SHA256(SHA256(SHA256(password)) + challenge)`; empty for an empty password.
@@ -39,18 +40,13 @@ public enum MySQLScrambles {
 
     /// Whether a client's response matches the password.
     public static func verifyCachingSHA2(_ answer: [UInt8], challenge: [UInt8], password: [UInt8]) -> Bool {
-        equal(answer, cachingSHA2(password: password, challenge: challenge))
+        answer.equalsInConstantTime(cachingSHA2(password: password, challenge: challenge))
     }
 
     /// The RSA plaintext used without TLS: the zero-terminated password XORed with the repeated challenge.
     public static func obscured(password: [UInt8], challenge: [UInt8]) -> [UInt8] {
         guard !challenge.isEmpty else { return password + [0] }
         return (password + [0]).enumerated().map { $1 ^ challenge[$0 % challenge.count] }
-    }
-
-    /// Compares without stopping at the first difference.
-    public static func equal(_ left: [UInt8], _ right: [UInt8]) -> Bool {
-        left.count == right.count && zip(left, right).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
     }
 
     private static func exclusiveOr(_ left: [UInt8], _ right: [UInt8]) -> [UInt8] { zip(left, right).map { $0 ^ $1 } }

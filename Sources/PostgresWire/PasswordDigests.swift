@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import ClientText
+public import ClientText
 import Crypto
 
 /// The digests PostgreSQL's password methods are made of.
@@ -45,12 +45,4 @@ public enum PasswordDigests {
     }
 
     public static func sha256(_ data: [UInt8]) -> [UInt8] { Array(SHA256.hash(data: data)) }
-
-    /// Compares without stopping at the first difference.
-    public static func equal(_ left: [UInt8], _ right: [UInt8]) -> Bool {
-        guard left.count == right.count else { return false }
-        var difference: UInt8 = 0
-        for index in 0..<left.count { difference |= left[index] ^ right[index] }
-        return difference == 0
-    }
 }

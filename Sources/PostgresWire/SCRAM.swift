@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+public import ClientText
+
 /// SCRAM-SHA-256 (RFC 5802 and 7677) as PostgreSQL speaks it, both sides, without channel binding.
 ///
 /// <https://www.postgresql.org/docs/current/sasl-authentication.html>. Nonces come in as arguments.
@@ -84,7 +86,7 @@ public struct SCRAMServer: Sendable {
         let authMessage = Array("\(bare),\(challenge),\(SCRAMText.withoutProof(message))".utf8)
         let signature = PasswordDigests.hmac(verifier.storedKey, authMessage)
         let clientKey = zip(proof, signature).map { $0 ^ $1 }
-        guard PasswordDigests.equal(PasswordDigests.sha256(clientKey), verifier.storedKey) else { return nil }
+        guard PasswordDigests.sha256(clientKey).equalsInConstantTime(verifier.storedKey) else { return nil }
         return "v=" + Base64.encode(PasswordDigests.hmac(verifier.serverKey, authMessage))
     }
 }
@@ -125,7 +127,7 @@ public struct SCRAMClient: Sendable {
 
     public func receiveFinal(_ message: String) throws(PostgresWireError) {
         guard let text = SCRAMText.attribute("v", in: message), let signature = Base64.decode(text),
-            !expected.isEmpty, PasswordDigests.equal(signature, expected)
+            !expected.isEmpty, signature.equalsInConstantTime(expected)
         else { throw .authentication("server's SCRAM signature is wrong") }
     }
 }
@@ -141,19 +143,7 @@ enum SCRAMText {
     }
 
     static func withoutProof(_ message: String) -> String {
-        guard let proof = message.range(of: ",p=") else { return message }
-        return String(message[..<proof])
-    }
-}
-
-extension String {
-    /// Index of the first occurrence of `needle`; Foundation's is not available here.
-    fileprivate func range(of needle: String) -> Index? {
-        var index = startIndex
-        while index < endIndex {
-            if self[index...].hasPrefix(needle) { return index }
-            index = self.index(after: index)
-        }
-        return nil
+        guard let proof = message.firstRange(of: ",p=") else { return message }
+        return String(message[..<proof.lowerBound])
     }
 }

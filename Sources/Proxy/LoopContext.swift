@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Glibc
 import Logging
 import NIOCore
-import PostgresWire
 import ProxyCore
 
 /// Everything that belongs to one event loop: clients, pools, counters. Nothing here is shared or locked.
@@ -24,10 +24,9 @@ final class LoopContext {
     /// Maximum number of `strangers`. They are closed after the login timeout.
     static let strangersMost = 2_000
     var groups: [GroupContext] = []
-    private var nextClient: UInt32 = 0
+    private var nextClient = UInt32.random(in: 0..<1 << 22)
     private var ticks = 0
     private var repeated: RepeatedTask?
-    let scramble: UInt32
     private var loginRate: LoginRate?
     private(set) var logsStatements = false
 
@@ -37,8 +36,6 @@ final class LoopContext {
         self.loopCount = loopCount
         self.configuration = configuration
         self.logger = logger
-        scramble = UInt32.random(in: 0..<1 << 22)
-        nextClient = scramble
         loginRate = LoginRate(perSecond: configuration.loginsPerSecond)
         updateStatementLog()
     }
@@ -152,7 +149,7 @@ final class LoopContext {
     func cancel(_ number: UInt32, secret: [UInt8]) -> EventLoopFuture<Void> {
         metrics.cancelRequests += 1
         // MySQL clients are registered here too. They have no secret, because they cancel with KILL.
-        guard let client = clients[number], !secret.isEmpty, PasswordDigests.equal(client.cancelSecret, secret) else {
+        guard let client = clients[number], !secret.isEmpty, client.cancelSecret.equalsInConstantTime(secret) else {
             return eventLoop.makeSucceededVoidFuture()
         }
         return client.cancelRequested() ?? eventLoop.makeSucceededVoidFuture()

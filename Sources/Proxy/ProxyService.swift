@@ -4,8 +4,6 @@ package import Logging
 import NIOPosix
 
 /// The proxy as a service: `run` listens, serves, and returns when its task is cancelled.
-///
-/// Standalone use reads a YAML file (`ProxyConfiguration(yaml:)`); the control plane makes the configuration itself.
 package enum ProxyService {
     /// Throws if a file that the configuration refers to is unusable.
     package static func check(_ configuration: ProxyConfiguration) throws {

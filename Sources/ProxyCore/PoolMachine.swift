@@ -150,7 +150,7 @@ public struct PoolMachine {
     }
 
     /// How much of the queue is kept in memory, gaps included.
-    public var queueLength: Int { waiters.count }
+    public var queueSlots: Int { waiters.count }
 
     /// A leased connection is gone.
     public mutating func lost() { leased -= 1 }

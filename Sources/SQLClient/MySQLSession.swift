@@ -10,6 +10,7 @@ internal import ProxyCore
 final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial; `end` reads only constants.
     private static let payloadBytesMax = 16 << 20
     private static let syntaxError: UInt16 = 1064
+    private static let cannotPrepare: UInt16 = 1295
     private static let deadlock: UInt16 = 1213
     /// A changed record, a lock timeout and a full lock table. Settings decide whether these end the transaction.
     private static let conflicts: Set<UInt16> = [1020, 1205, 1206]
@@ -34,7 +35,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         self.login = login
         self.stream = stream
         self.buffer = buffer
-        stream.beginStatements()
+        defer { stream.beginStatements() }
         try command(Self.settings)
         guard let database = login.database else { return }
         try send(.initDatabase) { $0.writeString(database) }
@@ -75,7 +76,14 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     func run(
         _ statement: String, _ values: [SQLParameter], bytesMax: Int, hasColumns: Bool
     ) throws -> SQLResult {
-        let (number, places) = try prepare(statement)
+        try send(.prepare) { $0.writeString(statement) }
+        let head = try receive()
+        if values.isEmpty, Self.first(head) == 0xff, try MySQLServerError(reading: head).code == Self.cannotPrepare {
+            // Such as SAVEPOINT and CREATE TRIGGER in MySQL.
+            try send(.query) { $0.writeString(statement) }
+            return try readResults(bytesMax: bytesMax, hasColumns: hasColumns, isText: true)
+        }
+        let (number, places) = try readPreparation(try checked(head))
         defer { try? send(.closeStatement) { $0.writeInteger(number, endianness: .little) } }
         guard places == values.count else {
             throw SQLFailure.refused("The statement contains a ? placeholder: use :name and supply that parameter")
@@ -87,13 +95,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
             payload.writeInteger(UInt32(1), endianness: .little)
             Self.write(values, to: &payload)
         }
-        // A procedure can return several results. Only the first is kept.
-        let first = try readResult(bytesMax: bytesMax, hasColumns: hasColumns)
-        var status = first.status
-        while status.contains(.moreResults) {
-            status = try readResult(bytesMax: bytesMax, hasColumns: false).status
-        }
-        return first.result
+        return try readResults(bytesMax: bytesMax, hasColumns: hasColumns, isText: false)
     }
 
     func begin() throws {
@@ -124,10 +126,9 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
 
     // MARK: - Statements
 
-    /// Prepares a statement and returns its id and its number of placeholders.
-    private func prepare(_ statement: String) throws -> (number: UInt32, places: Int) {
-        try send(.prepare) { $0.writeString(statement) }
-        var head = try answer()
+    /// Reads the rest of a prepare response. Returns the statement's id and its number of placeholders.
+    private func readPreparation(_ first: ByteBuffer) throws -> (number: UInt32, places: Int) {
+        var head = first
         guard head.readInteger(as: UInt8.self) == 0,
             let number = head.readInteger(endianness: .little, as: UInt32.self),
             let columns = head.readInteger(endianness: .little, as: UInt16.self),
@@ -151,9 +152,21 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         for value in values { value.writeMySQL(to: &payload) }
     }
 
+    /// A procedure can return several results. Only the first is kept.
+    ///
+    /// - Parameter isText: whether the rows are in the text protocol, whose values are all returned as strings
+    private func readResults(bytesMax: Int, hasColumns: Bool, isText: Bool) throws -> SQLResult {
+        let first = try readResult(bytesMax: bytesMax, hasColumns: hasColumns, isText: isText)
+        var status = first.status
+        while status.contains(.moreResults) {
+            status = try readResult(bytesMax: bytesMax, hasColumns: false, isText: isText).status
+        }
+        return first.result
+    }
+
     /// Reads one result. Its status tells whether more follow.
     private func readResult(
-        bytesMax: Int, hasColumns: Bool
+        bytesMax: Int, hasColumns: Bool, isText: Bool
     ) throws -> (result: SQLResult, status: MySQLStatus) {
         var result = SQLResult()
         var head = try answer()
@@ -165,26 +178,22 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         }
         guard let count = head.readLengthEncoded() else { throw MySQLWireError.malformed }
         let columns = try (0..<count).map { _ in try MySQLColumn(reading: answer()) }
-        _ = try answer()
+        // MySQL does not announce the OK that follows a procedure's OUT parameters.
+        let unannounced: MySQLStatus = try Self.status(ofEOF: answer()).contains(.outParameters) ? .moreResults : []
         result.labels = columns.map(\.label)
         if hasColumns { result.columns = columns.map(\.described) }
         var rows: [[SQLValue]] = []
         var size = 0
         while true {
-            var row = try answer()
+            let row = try answer()
             if Self.first(row) == 0xfe, row.readableBytes < 9 {
-                // The status follows the header byte and the warning count.
-                row.moveReaderIndex(forwardBy: 3)
-                guard let status = row.readInteger(endianness: .little, as: UInt16.self) else {
-                    throw MySQLWireError.malformed
-                }
                 result.rows = rows
-                return (result, MySQLStatus(rawValue: status))
+                return (result, try Self.status(ofEOF: row).union(unannounced))
             }
             // A NULL is one bit here, but takes as much memory as any value. PostgreSQL sends four bytes per field.
             size += row.readableBytes + 4 * columns.count
             guard size <= bytesMax else { throw SQLFailure.tooLarge }
-            rows.append(try MySQLValue.read(row, columns))
+            rows.append(try isText ? MySQLValue.readText(row, count: columns.count) : MySQLValue.read(row, columns))
         }
     }
 
@@ -204,9 +213,18 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         payload.getInteger(at: payload.readerIndex, as: UInt8.self)
     }
 
+    /// The status follows the header byte and the warning count.
+    private static func status(ofEOF payload: ByteBuffer) throws -> MySQLStatus {
+        guard let status = payload.getInteger(at: payload.readerIndex + 3, endianness: .little, as: UInt16.self) else {
+            throw MySQLWireError.malformed
+        }
+        return MySQLStatus(rawValue: status)
+    }
+
     /// Returns the next payload, or throws if it is an error packet.
-    private func answer() throws -> ByteBuffer {
-        let payload = try receive()
+    private func answer() throws -> ByteBuffer { try checked(receive()) }
+
+    private func checked(_ payload: ByteBuffer) throws -> ByteBuffer {
         guard Self.first(payload) == 0xff else { return payload }
         let error = try MySQLServerError(reading: payload)
         if error.code == Self.deadlock { isRolledBack = true }

@@ -28,6 +28,19 @@ package enum MySQLValue {
         return values
     }
 
+    /// Reads a row of the text protocol, whatever the types of its columns.
+    static func readText(_ row: ByteBuffer, count: Int) throws(MySQLWireError) -> [SQLValue] {
+        var rest = row
+        return try (0..<count).map { _ throws(MySQLWireError) in
+            if rest.getInteger(at: rest.readerIndex, as: UInt8.self) == 0xfb {
+                rest.moveReaderIndex(forwardBy: 1)
+                return .null
+            }
+            guard let text = rest.readLengthEncodedString() else { throw .malformed }
+            return .text(text)
+        }
+    }
+
     private static func read(_ row: inout ByteBuffer, _ column: MySQLColumn) -> SQLValue? {
         switch column.type {
         case 1: return integer(&row, 1, column)
@@ -47,7 +60,8 @@ package enum MySQLValue {
         case 0, 246: return row.readLengthEncodedString().map(SQLValue.decimal)
         case 16:
             guard let bits = row.readLengthEncodedBytes().map({ Array($0.readableBytesView) }) else { return nil }
-            return column.isBoolean ? .boolean(bits != [0]) : .bytes(bits)
+            // The result of an expression such as MAX(b) is the digit '0' or '1'.
+            return column.isBoolean ? .boolean(bits.last.map { $0 & 1 == 1 } ?? false) : .bytes(bits)
         case 245: return row.readLengthEncodedBytes().map { .text(String(buffer: $0)) }
         default:
             guard column.isBinary else { return row.readLengthEncodedBytes().map { .text(String(buffer: $0)) } }

@@ -39,8 +39,8 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are ser
         self.buffer = buffer
         processID = session.processID
         secret = session.secret
-        stream.beginStatements()
         try command(Self.formats)
+        stream.beginStatements()
     }
 
     private static func logIn(

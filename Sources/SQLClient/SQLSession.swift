@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 package import Engines
-internal import PostgresWire
 
 /// A database server's address and certificate authority.
 package struct SQLServer: Sendable {

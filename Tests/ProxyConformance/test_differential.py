@@ -206,7 +206,8 @@ def script(kind, seed):
         way = dice.choice(kind.ways)
         count = dice.randint(2, 3) if way in ("batch", "pipeline") else 1
         texts = [statement() for _ in range(count)]
-        if way in ("named", "pipeline") and re.search("PREPARE|EXECUTE|DEALLOCATE", "".join(texts)):
+        excluded = {"named": "PREPARE|EXECUTE|DEALLOCATE", "pipeline": "PREPARE|DEALLOCATE"}.get(way)
+        if excluded and re.search(excluded, "".join(texts)):
             way = "batch"
         yield dice.randrange(CLIENTS), way, texts
         if dice.random() < 0.5:

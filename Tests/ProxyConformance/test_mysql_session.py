@@ -6,6 +6,7 @@ import time
 import mysql.connector
 import pymysql
 import pytest
+from pymysql.constants import COMMAND
 
 from mariadb_cluster import DURATION, IS_MYSQL, ISOLATION, mariadb_only, reads_state_back
 from proxied import until
@@ -172,19 +173,6 @@ def test_the_variables_of_get_diagnostics_follow_the_client(maria):
         assert maria.no_pins()
 
 
-@pytest.mark.parametrize("text, result", [
-    pytest.param('SELECT "é"', "é", marks=mariadb_only), ('SELECT GET_LOCK("prepared", 0)', 1)])
-def test_a_prepared_statement_that_cannot_move_pins(maria, text, result):
-    with maria.connect() as c:
-        run(c, "SET NAMES latin1")
-        c.encoding = "latin1"
-        run(c, f"PREPARE s FROM '{text}'")
-        churn(maria)
-        assert one(c, "EXECUTE s") == result
-        assert maria.reasons()
-    assert maria.no_pins()
-
-
 @reads_state_back
 def test_procedures_with_effects_on_the_session(maria):
     c = maria.connect()
@@ -295,55 +283,6 @@ def test_last_insert_id(maria):
     assert maria.no_pins()
 
 
-@pytest.mark.long
-def test_a_wide_pool_stays_below_the_servers_limit_on_prepared_statements(maria_wide):
-    """Forty backends with 420 statements each would exceed the default of 16,382."""
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(mysql.connector.connect(**maria_wide.dsn(), ssl_disabled=True)) for _ in range(40)]
-        for c in clients:
-            c.start_transaction()
-        for c in clients:
-            with c.cursor(prepared=True) as cursor:
-                for number in range(420):
-                    cursor.execute(f"SELECT {number}")
-                    assert cursor.fetchall() == [(number,)]
-
-
-def test_prepared_statements_are_shared_and_follow(maria):
-    connections = [mysql.connector.connect(**maria.dsn(), use_pure=True, ssl_disabled=True, autocommit=True)
-                   for _ in range(8)]
-    cursors = [c.cursor(prepared=True) for c in connections]
-    for round in range(6):
-        for n, cursor in enumerate(cursors):
-            # The type of the parameter changes from client to client, and from round to round.
-            value = n + round if n % 2 else f"{n + round}"
-            cursor.execute("SELECT ?, ? + 1", (value, round))
-            row = cursor.fetchone()
-            assert (str(row[0]), int(row[1])) == (str(value), round + 1)
-        if round == 2:
-            churn(maria)
-    for c in connections:
-        c.close()
-    assert maria.no_pins()
-
-
-@reads_state_back
-def test_sql_prepare_is_replayed(maria):
-    a, b = maria.connect(), maria.connect()
-    run(a, "PREPARE p FROM 'SELECT ? + 1'", "SET @arg = 1")
-    run(b, "PREPARE p FROM 'SELECT ? + 100'", "SET @arg = 1")
-    for _ in range(4):
-        churn(maria)
-        assert int(one(a, "EXECUTE p USING @arg")) == 2
-        assert int(one(b, "EXECUTE p USING @arg")) == 101
-    run(a, "DEALLOCATE PREPARE p")
-    churn(maria)
-    with pytest.raises(pymysql.err.MySQLError) as info:
-        run(a, "EXECUTE p USING @arg")
-    assert info.value.args[0] == 1243
-    assert maria.no_pins()
-
-
 def test_pins_are_shown_and_released(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE t (x int, y varchar(9) DEFAULT 'secret')")
@@ -399,6 +338,40 @@ def test_a_lock_whose_name_is_not_known_keeps_its_pin(maria, name):
         assert maria.no_pins()
 
 
+def test_quoted_function_names_are_recognized(maria):
+    with maria.connect() as c:
+        assert one(c, "SELECT `GET_LOCK` ('quoted', 0)") == 1
+        assert maria.reasons() == ["advisory lock"]
+        run(c, "DO `RELEASE_LOCK`('quoted')")
+        assert maria.no_pins()
+
+
+@reads_state_back
+def test_the_unread_end_of_a_long_text_leaves_nothing_to_other_clients(maria):
+    padding = "x" * 2_000_000
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        assert one(c, f"SELECT LENGTH('{padding}') > 0 AND (@last := 7)") == 1
+        churn(maria)
+        assert one(c, "SELECT @last") == 7
+        run(c, f"SELECT LENGTH('{padding}') INTO @last")
+        churn(maria)
+        assert one(c, "SELECT @last") == len(padding)
+        assert maria.no_pins()
+        with c.cursor() as cursor:
+            cursor.execute(f"SELECT LENGTH('{padding}'); DO GET_LOCK('late', 0)")
+        assert until(lambda: len(maria.reasons()) == 1, 5)
+        churn(maria)
+        assert one(c, "SELECT RELEASE_LOCK('late')") == 1
+
+
+def test_an_unknown_option_changes_nothing(maria):
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        c._execute_command(pymysql.constants.COMMAND.COM_SET_OPTION, b"\2\0")
+        with pytest.raises(pymysql.err.MySQLError, match="Unknown command"):
+            c._read_packet()
+        run(c, "DO 1; DO 2")
+
+
 def test_temporary_tables_do_not_leak(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE leak (x int)")
@@ -450,28 +423,6 @@ def seen_by_others(maria, statement):
     for c in held:
         c.close()
     return found
-
-
-def test_prepared_statements_are_bound_to_their_database(maria):
-    clients = {name: maria.connect(database=name) for name in ("app", "other")}
-    for name, c in clients.items():
-        run(c, f"CREATE TABLE whose AS SELECT '{name}' AS name", "PREPARE s FROM 'SELECT name FROM whose'")
-    for name, c in [*clients.items()] * 2:
-        assert one(c, "EXECUTE s") == name
-    for c in clients.values():
-        run(c, "DROP TABLE whose")
-        seen_by_others(maria, "SELECT 1")
-        assert one(c, "SELECT 1") == 1, "what cannot be prepared again is in nobody's way"
-        c.close()
-
-
-def test_a_prepared_statement_whose_database_is_dropped(maria):
-    maria.primary.run("CREATE DATABASE brief", "GRANT ALL ON brief.* TO app@'%'", "CREATE TABLE brief.t (x int)")
-    with maria.connect(database="brief") as c:
-        run(c, "PREPARE s FROM 'SELECT x FROM t'")
-        maria.primary.run("DROP DATABASE brief")
-        seen_by_others(maria, "SELECT 1")
-        assert one(c, "SELECT 1") == 1
 
 
 @pytest.mark.parametrize("text", [
@@ -622,15 +573,6 @@ def test_a_variable_keeps_its_collation(maria):
         assert maria.no_pins()
 
 
-def test_statements_prepared_under_other_variables_are_not_shared(maria):
-    for collation in "utf8mb4_bin", "utf8mb4_unicode_ci":
-        with mysql.connector.connect(**maria.dsn(), autocommit=True, collation="utf8mb4_general_ci") as c:
-            run(c, f"SET collation_connection = {collation}")
-            with c.cursor(prepared=True) as cursor:
-                cursor.execute("SELECT COLLATION('a')")
-                assert cursor.fetchall() == [(collation,)]
-
-
 @mariadb_only
 def test_a_variable_set_by_a_function_stays_with_its_client(maria):
     maria.primary.run("CREATE FUNCTION app.enter(n INT) RETURNS INT NO SQL BEGIN SET @tenant = n; RETURN n; END")
@@ -654,15 +596,6 @@ def test_a_variable_s_name_cannot_inject_sql_into_other_sessions(maria):
         assert seen_by_others(maria, "SELECT @injected") == {None}
 
 
-def test_equivalent_unicode_spellings_are_different_statements(maria):
-    names = ["Kate", "\u212aate"]
-    with maria.connect() as a, maria.connect() as b:
-        for c, name in zip((a, b), names):
-            run(c, f"PREPARE s FROM 'SELECT \"{name}\"'")
-        for _ in range(5):
-            assert [one(c, "EXECUTE s") for c in (a, b)] == names
-
-
 @pytest.mark.long
 def test_a_revoked_privilege_does_not_reach_new_clients_through_a_pooled_backend(maria):
     def may_create():
@@ -681,3 +614,71 @@ def test_a_revoked_privilege_does_not_reach_new_clients_through_a_pooled_backend
     finally:
         maria.primary.run("GRANT CREATE ON app.* TO app@'%'")
     assert until(may_create, 40)
+
+
+def test_another_clients_failed_insert_does_not_change_the_last_insert_id(maria):
+    with maria.connect() as a, maria.connect() as b:
+        run(a, "CREATE TABLE tickets (n INT AUTO_INCREMENT PRIMARY KEY)", "INSERT INTO tickets VALUES (NULL)")
+        with pytest.raises(pymysql.IntegrityError):
+            run(b, "INSERT INTO tickets VALUES (NULL), (1)")
+        run(b, "DO 0")
+        assert one(a, "SELECT LAST_INSERT_ID()") == 1
+
+
+def test_a_variable_that_a_failing_trigger_sets_stays_with_its_client(maria):
+    maria.primary.run("CREATE TABLE app.guarded (n INT)", """CREATE TRIGGER app.guard BEFORE INSERT ON app.guarded
+        FOR EACH ROW BEGIN SET @why = 'secret'; SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = @why; END""")
+    with maria.connect() as a:
+        with pytest.raises(pymysql.MySQLError, match="secret"):
+            run(a, "INSERT INTO guarded VALUES (1)")
+        with maria.connect() as b:
+            assert one(b, "SELECT @why") is None
+        churn(maria)
+        assert one(a, "SELECT @why") == "secret"
+
+
+def test_a_database_name_is_not_read_in_the_previous_clients_character_set(maria):
+    maria.primary.run("CREATE DATABASE `café`", "GRANT ALL ON `café`.* TO app")
+    with maria.connect() as a, maria.connect(charset="latin1") as b:
+        run(a, "USE `café`")
+        for _ in range(3):
+            run(b, "DO 0")
+            assert one(a, "SELECT DATABASE()") == "café"
+
+
+def logins(maria):
+    with maria.primary.connect() as c:
+        cursor = c.cursor()
+        cursor.execute("SHOW GLOBAL STATUS LIKE 'Connections'")
+        return int(cursor.fetchone()[1])
+
+
+def test_short_sessions_that_choose_their_database_later_share_backends(maria):
+    """As in WordPress. Each also leaves before the proxy has asked the server about its error."""
+    before = logins(maria)
+    for _ in range(60):
+        with maria.connect(database=None, ssl_disabled=True) as c:
+            c.select_db("app")
+            assert one(c, "SELECT DATABASE()") == "app"
+            c._execute_command(COMMAND.COM_QUERY, "SELEKT")
+            c._sock.recv(1)
+    assert logins(maria) - before < 20
+    with maria.connect(database=None) as c, pytest.raises(pymysql.OperationalError):
+        c.select_db("missing")
+
+
+def test_a_database_that_another_user_dropped_cannot_be_chosen(maria):
+    maria.primary.run("CREATE DATABASE gone", "GRANT SELECT ON gone.* TO app")
+    maria.connect(database="gone").close()
+    with maria.connect(user="boss", password="boss") as boss:
+        run(boss, "DROP DATABASE gone", "DO 1")
+    with maria.connect(database=None) as c, pytest.raises(pymysql.OperationalError, match="Unknown database"):
+        c.select_db("gone")
+
+
+def test_a_long_call_that_returns_rows_does_not_pin(maria):
+    with maria.connect(user="boss", password="boss") as c:
+        run(c, "CREATE PROCEDURE measure (body longtext) SELECT LENGTH(body)")
+        assert one(c, f"CALL measure('{'x' * 2_000_000}')") == 2_000_000
+        assert one(c, "SELECT 1") == 1
+        assert maria.no_pins()

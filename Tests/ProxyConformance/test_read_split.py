@@ -5,6 +5,7 @@ import contextlib
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
+import mysql.connector
 import psycopg
 import pymysql
 import pytest
@@ -24,6 +25,14 @@ def split(cluster, **kw):
 
 def port_of(c):
     return c.execute(WHERE).fetchone()[0]
+
+
+def test_a_serializable_session_does_not_keep_others_from_the_standby(pair):
+    with split(pair) as strict, split(pair, application_name="other") as other:
+        assert until(lambda: port_of(other) == pair.standby.port, 10)
+        strict.execute("SET default_transaction_isolation = serializable")
+        assert {port_of(strict) for _ in range(20)} == {pair.primary.port}
+        assert until(lambda: port_of(other) == pair.standby.port, 10)
 
 
 def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
@@ -238,6 +247,16 @@ def test_a_killed_read_does_not_start_over_on_the_writer(maria_readers):
             read.result()
         c.cursor().execute("DROP VIEW slow")
         assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)
+
+
+def test_found_rows_can_be_prepared(maria_readers):
+    with mysql.connector.connect(**maria_readers.dsn(port=maria_readers.split_port), autocommit=True) as c:
+        assert until(lambda: maria_port_of(maria_readers, c) == maria_readers.replica.port, 10)
+        cursor = c.cursor(prepared=True)
+        cursor.execute("SELECT SQL_CALC_FOUND_ROWS 1 UNION SELECT 2 UNION SELECT 3 LIMIT 1")
+        cursor.fetchall()
+        cursor.execute("SELECT FOUND_ROWS()")
+        assert cursor.fetchall() == [(3,)]
 
 
 def test_a_lagging_replica_is_not_used(maria_readers):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reloading the configuration while clients are connected, and querying the proxy from the command line."""
-import contextlib, itertools, json, socket, subprocess, threading, time
+import contextlib, itertools, json, re, select, socket, subprocess, threading, time
 
 import psycopg
 import pymysql
@@ -258,7 +258,7 @@ def test_a_former_password_does_not_get_its_backends_back(cluster):
             cluster.reconfigure(text.replace("password: app", "password: next"))
             cluster.reconfigure(text)
             with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
-                cluster.connect().execute("SELECT 1")
+                cluster.connect()
         finally:
             direct.execute("ALTER ROLE app PASSWORD 'app'")
             cluster.reconfigure(text)
@@ -283,6 +283,29 @@ def test_busy_clients_leave_pool_slots_for_clients_with_other_flags(maria):
         stop.set()
         for worker in workers:
             worker.join(30)
+
+
+def test_a_login_that_began_before_its_user_became_an_administrator_gets_no_console(cluster):
+    """Its password is checked against the former configuration, in which someone else may have chosen it."""
+    text = cluster.config.read_text()
+    console = f"host=127.0.0.1 port={cluster.port} user=app password=app dbname=borealis sslmode=disable gssencmode=disable"
+    try:
+        cluster.reconfigure(re.sub(r"admin_users: .*", "admin_users: []", text))
+        login = psycopg.pq.PGconn.connect_start(console.encode())
+        while login.connect_poll() == psycopg.pq.PollingStatus.WRITING:
+            pass
+        assert select.select([login.socket], [], [], 10)[0], "the proxy asks for the password"
+        cluster.reconfigure(re.sub(r"admin_users: .*", "admin_users: [app]", text))
+        psycopg.connect(console).close()
+        assert until(lambda: login.connect_poll() in (psycopg.pq.PollingStatus.OK, psycopg.pq.PollingStatus.FAILED), 10)
+        assert b'database "borealis" does not exist' in login.error_message
+    finally:
+        cluster.reconfigure(text)
+
+
+def test_a_database_that_takes_no_connections_is_refused_with_the_servers_error(cluster):
+    with pytest.raises(psycopg.OperationalError, match="is not currently accepting connections"):
+        cluster.connect(dbname="template0")
 
 
 def test_a_failed_reload_is_retried(cluster):

@@ -51,6 +51,49 @@ def test_deallocated_statements_do_not_accumulate_on_a_backend(cluster):
     assert cluster.no_pins()
 
 
+@contextlib.contextmanager
+def last_backend_taken(cluster):
+    """Occupies the backend that was used last, so that the next transaction gets another."""
+    with cluster.connect(autocommit=False) as other:
+        other.execute("SELECT 1")
+        yield
+
+
+def test_deallocating_a_statement_on_a_dropped_table_does_not_fail_the_transaction(cluster):
+    """PDO sends DEALLOCATE from a destructor and ignores its errors."""
+    with cluster.connect() as c:
+        c.execute("CREATE TABLE doomed (n int)")
+        c.pgconn.prepare(b"one", b"SELECT * FROM doomed")
+        c.execute("PREPARE two AS SELECT * FROM doomed")
+        with last_backend_taken(cluster):
+            for statement in "BEGIN", "DROP TABLE doomed", "DEALLOCATE one", "DEALLOCATE two", "COMMIT":
+                result = c.pgconn.exec_(statement.encode())
+                assert result.command_status and result.command_status.decode() in statement, result.error_message
+    assert cluster.no_pins()
+
+
+def test_a_replayed_sql_prepare_does_not_commit_half_a_pipeline(cluster):
+    with cluster.connect() as c:
+        c.execute("CREATE TABLE halves (n int)")
+        c.execute("PREPARE failing AS SELECT 1/0")
+        with last_backend_taken(cluster), pytest.raises(psycopg.errors.DivisionByZero), c.pipeline():
+            c.execute("INSERT INTO halves VALUES (1)")
+            c.execute("EXECUTE failing")
+        assert c.execute("SELECT count(*) FROM halves").fetchone()[0] == 0
+
+
+def test_an_unnamed_prepare_or_execute_may_be_bound_on_another_backend(cluster):
+    with cluster.connect() as c:
+        c.execute("PREPARE made AS SELECT 7")
+        for statement in b"EXECUTE made", b"PREPARE moved AS SELECT 7":
+            for _ in range(2):
+                c.pgconn.prepare(b"", statement)
+            with last_backend_taken(cluster):
+                assert c.pgconn.exec_prepared(b"", []).error_message == b"", statement
+        assert c.execute("EXECUTE moved").fetchone()[0] == 7
+    assert cluster.no_pins()
+
+
 def test_the_initial_query_outlasts_clients(cluster):
     """Neither resetting a setting nor the reset after a pinned client undoes the initial query."""
     text = cluster.config.read_text()
@@ -62,13 +105,105 @@ def test_the_initial_query_outlasts_clients(cluster):
     cluster.reload_proxy(text.replace("max_connections: 4", "init_query: \"SET work_mem = '7MB'\", max_connections: 1"))
     try:
         assert until(lambda: shown() == "7MB", 10)
-        for statement in "SET work_mem = '9MB'", "RESET work_mem", "CREATE TEMP TABLE gone (x int)":
+        for statement in ("SET work_mem = '9MB'", "RESET work_mem", "CREATE TEMP TABLE gone (x int)",
+                          "DO $$BEGIN RESET ALL; END$$"):
             with cluster.connect() as c:
                 c.execute(statement)
+                c.execute("SELECT 1")  # A client that leaves during its audit gets its backend reset anyway.
             assert shown() == "7MB", statement
     finally:
         cluster.reconfigure(text)
     assert until(lambda: shown() == "4MB", 10)
+
+
+@contextlib.contextmanager
+def one_backend(cluster, initial):
+    """Any new initial query replaces the backends."""
+    text = cluster.config.read_text()
+    cluster.reconfigure(text.replace("max_connections: 4", f'init_query: "{initial}", max_connections: 1'))
+    try:
+        yield
+    finally:
+        cluster.reconfigure(text)
+
+
+@contextlib.contextmanager
+def role_of_app(cluster, name, attributes=""):
+    with cluster.connect(port=cluster.primary.port, user="postgres", password="pw") as direct:
+        direct.execute(f"CREATE ROLE {name} {attributes} ROLE app")
+        try:
+            yield direct
+        finally:
+            direct.execute(f"ALTER ROLE app RESET role; DROP ROLE {name}")
+
+
+@pytest.mark.parametrize("initial", ["SET ROLE restricted", "SELECT 2"], ids=["init_query", "default"])
+def test_a_client_that_gives_up_its_initial_role_does_so_alone(cluster, initial):
+    def user(c):
+        return c.execute("SELECT current_user").fetchone()[0]
+
+    with role_of_app(cluster, "restricted") as direct:
+        if "ROLE" not in initial:
+            direct.execute("ALTER ROLE app SET role = restricted")
+        with one_backend(cluster, initial), cluster.connect() as a, cluster.connect() as b:
+            assert until(lambda: user(b) == "restricted", 10)
+            a.execute("SELECT set_config('role', 'none', false)")
+            assert user(b) == "restricted"
+            a.execute("SET ROLE NONE; DO $$BEGIN END$$")
+            assert [user(b), user(a), user(b)] == ["restricted", "app", "restricted"]
+            a.execute("RESET ROLE; DO $$BEGIN END$$")
+            assert user(a) == "restricted"
+
+
+@pytest.mark.parametrize("statements, user", [
+    (["CREATE TEMP TABLE pin ()", "DISCARD ALL"], "restricted"), (["SET SESSION AUTHORIZATION DEFAULT"], "restricted"),
+    (["RESET ROLE; DO $$BEGIN END$$"], "restricted"), (["SET ROLE NONE", "DO $$BEGIN END$$"], "app")])
+def test_a_startup_role_lasts_until_the_client_gives_it_up(cluster, statements, user):
+    with role_of_app(cluster, "restricted"), cluster.connect(options="-c role=restricted") as c:
+        for statement in statements:
+            c.execute(statement)
+        assert c.execute("SELECT current_user").fetchone()[0] == user
+
+
+def test_an_audit_does_not_take_the_initial_querys_settings_for_the_clients(cluster):
+    initial = "SET work_mem = '7MB'; SET app.mode = 'on'"
+    with one_backend(cluster, initial), cluster.connect() as a, cluster.connect() as b:
+        assert until(lambda: a.execute("SHOW work_mem").fetchone()[0] == "7MB", 10)
+        a.pgconn.prepare(b"kept", b"SELECT 'kept'")
+        a.execute("DO $$BEGIN END$$")
+        # A reset of the backend would have removed it.
+        assert b.execute("SELECT count(*) FROM pg_prepared_statements").fetchone()[0] == 1
+        a.execute("SELECT pg_advisory_unlock_all(); RESET ALL")  # as asyncpg's pool does
+        assert a.execute("SHOW app.mode").fetchone()[0] == "on"
+
+
+def test_an_emptied_parameter_of_an_extension_can_be_replayed(cluster):
+    with one_backend(cluster, "SELECT 4"), cluster.connect() as a, cluster.connect() as b:
+        a.execute("SELECT set_config('plpgsql.check_asserts', 'off', true)")
+        b.execute("DO $$BEGIN END$$")
+        assert a.execute("SHOW plpgsql.check_asserts").fetchone()[0] == "on"
+
+
+@pytest.mark.parametrize("text", [
+    "SET ROLE almighty; SELECT set_config('session_replication_role', 'replica', false); RESET ROLE",
+    "BEGIN; SET LOCAL ROLE almighty; SET session_replication_role = replica; COMMIT"])
+def test_a_privileged_setting_harms_no_other_client(cluster, text):
+    with role_of_app(cluster, "almighty", "SUPERUSER"), one_backend(cluster, "SELECT 3"), cluster.connect() as b:
+        with cluster.connect() as a:
+            a.execute(text)
+            assert until(cluster.pins, 3)
+        assert b.execute("SHOW session_replication_role").fetchone()[0] == "origin"
+
+
+def test_a_lock_that_was_not_granted_and_names_that_look_special_do_not_pin(cluster):
+    with cluster.connect(port=cluster.primary.port) as leader, cluster.connect() as c:
+        leader.execute("SELECT pg_advisory_lock(31)")
+        assert not c.execute("SELECT pg_try_advisory_lock(31)").fetchone()[0]
+        assert cluster.no_pins()
+        c.execute("CREATE TABLE weather (temp real)")
+        c.execute("SELECT set_config('log_context.user_id', '7', true)")
+        c.execute("SET log_parameter_max_length_on_error = 1024")
+        assert cluster.no_pins()
 
 
 @pytest.mark.parametrize("source", ["init_query", "database"])
@@ -448,12 +583,20 @@ def test_errors_show_the_clients_own_names_and_positions(cluster, text):
     assert error(cluster.port) == error(cluster.primary.port)
 
 
+def test_a_statement_prepared_by_a_long_query_stays_with_its_client(cluster):
+    with cluster.connect(prepare_threshold=None) as c:
+        c.execute(f"PREPARE big AS SELECT length('{'x' * 2_000_000}')")
+        assert len(cluster.show("pins")) == 1
+        churn(cluster)
+        assert c.execute("EXECUTE big").fetchone() == (2_000_000,)
+
+
 def test_a_backend_is_not_lent_inside_the_initial_querys_transaction(cluster):
     text = cluster.config.read_text()
     with cluster.connect() as c:
         try:
             cluster.reconfigure(text.replace("timeout_seconds: 15", "timeout_seconds: 3, init_query: BEGIN"))
-            with pytest.raises(psycopg.OperationalError):
+            with pytest.raises(psycopg.OperationalError, match="left a transaction open"):
                 c.execute("SELECT 1")
         finally:
             cluster.reconfigure(text)

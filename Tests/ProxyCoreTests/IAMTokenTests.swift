@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import PostgresWire
+import ClientText
 import ProxyCore
 import Testing
 

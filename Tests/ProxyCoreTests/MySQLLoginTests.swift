@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import MySQLWire
 import NIOCore
-import PostgresWire
 import ProxyCore
 import Testing
 
@@ -90,6 +90,24 @@ import Testing
         #expect(try run(check, password: "secret", chunk: chunk) == .loggedIn)
         #expect(try run(check, password: "other", chunk: chunk) == .denied(1045))
         #expect(try run(check, password: "secret", tls: true, chunk: chunk) == .loggedIn)
+    }
+
+    @Test(arguments: ["secret", "other"])
+    func `a wrong caching_sha2_password digest leads to full authentication`(password: String) throws {
+        var front = MySQLClientLogin(policy: .init(), challenge: Array(50..<70), address: "x", keyPair: { nil })
+        let response = MySQLHandshakeResponse(
+            capabilities: [], collation: 45, user: "app", authentication: Array(0..<32), database: nil,
+            plugin: MySQLScrambles.cachingSHA2)
+        _ = front.change(to: response, sequence: 0, encrypted: true)
+        guard case .reply(let request) = front.begin(.password(Secret("secret"), plugin: nil)) else {
+            Issue.record("the password is not requested")
+            return
+        }
+        #expect(request.readableBytesView.suffix(2).elementsEqual([1, 4]))
+        var answer = ByteBuffer()
+        MySQLPacket.write(ByteBuffer(string: password + "\0"), sequence: 2, to: &answer)
+        let isAccepted = if case .accepted = try front.receive(&answer) { true } else { false }
+        #expect(isAccepted == (password == "secret"))
     }
 
     @Test func `with server verification on, the password is sent only over TLS`() throws {

@@ -72,6 +72,21 @@ import Testing
         #expect(registry.count == 4)
     }
 
+    @Test func `a server is asked again for a response from an earlier second`() throws {
+        var now: Int64 = 5
+        let registry = MySQLStatementRegistry { now }
+        func asksServer() throws -> Bool {
+            let relay = MySQLRelay(registry: registry)
+            try relay.say(.prepare, "SELECT * FROM t")
+            guard relay.toServer.readableBytes > 0 else { return false }
+            try relay.answer(MySQLReply.packets([MySQLReply.prepared(1)]))
+            return true
+        }
+        #expect(try [asksServer(), asksServer()] == [true, false])
+        now += 1
+        #expect(try [asksServer(), asksServer()] == [true, false])
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = MySQLRelay(registry: registry)

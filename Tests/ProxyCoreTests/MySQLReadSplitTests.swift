@@ -82,7 +82,7 @@ import Testing
         "INSERT INTO t VALUES (1)", "SELECT 1 FOR UPDATE", "SELECT 1 LOCK IN SHARE MODE", "SELECT 1 INTO @a",
         "SELECT LAST_INSERT_ID()", "SELECT CONNECTION_ID()", "SELECT @@server_id", "SELECT @a := 1",
         "SELECT NEXTVAL(s)", "SELECT 1; SELECT 2", "SHOW TABLES", "BEGIN", "SELECT GET_LOCK('a', 1)",
-        "SELECT f()", "SELECT `f`()", "SELECT shop.count(1)", "SELECT PREVIOUS VALUE FOR s",
+        "SELECT f()", "SELECT 2fa(1)", "SELECT `f`()", "SELECT shop.count(1)", "SELECT PREVIOUS VALUE FOR s",
         "SELECT * FROM information_schema.PROCESSLIST", "SELECT * FROM `performance_schema`.threads",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {

@@ -49,6 +49,7 @@ import Testing
         "SELECT \"f\"(1)", "BEGIN", "SELECT count(f(1))", "SELECT mine.count(1)", "SELECT 1 AS a, f /* */ (1)",
         "SELECT last_value FROM s", "TABLE pg_stat_activity", "TABLE pg_prepared_xacts", "TABLE \"pg_locks\"",
         "SELECT 1; SELECT 2", "SHOW work_mem", "EXPLAIN SELECT 1", "SELECT set_config('a.b', 'c', false)",
+        "SELECT current_setting('transaction_read_only')",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {
         #expect(try need(session(text)) == .backend)

@@ -200,6 +200,18 @@ extension RelayTests {
         #expect(harness.take(&harness.clientSaw) == "2CZ")
     }
 
+    @Test(arguments: 1..<8)
+    func `the end of a request is reported after a notification that arrives in pieces`(missing: Int) throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var answer = messages("CZ")
+        answer.writePostgresMessage(BackendMessage.notification) { $0.writeString("1234c\0\0") }
+        client.append(query("LISTEN c"))
+        _ = client.link(backend)
+        try harness.pump(client)
+        #expect(try harness.answer(backend, answer, chunk: answer.readableBytes - missing) == .ready)
+    }
+
     @Test func `a named statement can EXECUTE an SQL-level one, which pins the session`() throws {
         let harness = Harness()
         let (client, other, backend) = (harness.client(), harness.client(), harness.backend())

@@ -503,7 +503,7 @@ import Testing
             Issue.record("there is no audit")
             return
         }
-        #expect(sent == query(Audit.script + Audit.addition(guessedNames: ["a.first", "a.middle", "a.last"])))
+        #expect(sent == query(Audit.script(customNames: ["a.first", "a.middle", "a.last"])))
         #expect(!client.isPinned)
     }
 

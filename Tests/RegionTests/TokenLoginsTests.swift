@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Engines
 import Foundation
 import Glibc
@@ -32,7 +33,7 @@ import Testing
     private func refusal(
         _ logins: TokenLogins, user: String = user, _ token: String = token, after: Int64 = 10
     ) -> String? {
-        logins.refusal(of: user, Password(token), now: 1_767_323_045 + after)
+        logins.refusal(of: user, Secret(token), now: 1_767_323_045 + after)
     }
 
     @Test func `a token needs a known key and is valid only for its user, host and lifetime`() {

@@ -115,7 +115,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
 
     /// Compares two keys in constant time.
     static func isSame(_ one: String, _ other: String) -> Bool {
-        PasswordDigests.equal(Array(one.utf8), Array(other.utf8))
+        one.utf8.equalsInConstantTime(other.utf8)
     }
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import ClientText
 internal import Foundation
-internal import PostgresWire
 internal import ProxyCore
 
 /// A self-contained temporary access key. The client holds it in sealed form and presents it with every call, so it

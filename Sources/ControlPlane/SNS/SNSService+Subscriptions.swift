@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import ClientText
 internal import Foundation
-internal import PostgresWire
 
 /// Subscriptions. A new receiver gets only a confirmation token until it returns that token, so callers cannot make the
 /// region send arbitrary content to an unwilling URL. Where its host name leads later is not checked.
@@ -59,7 +59,7 @@ extension SNSService {
     func confirm(_ input: Input) async throws -> AWSValue {
         let (arn, given) = (try input.required("TopicArn"), Array(try input.required("Token").utf8))
         let hasToken = { @Sendable (subscriber: TopicRecord.Subscriber) in
-            PasswordDigests.equal(Array(subscriber.token.utf8), given)
+            subscriber.token.utf8.equalsInConstantTime(given)
         }
         // Strangers must not queue with the callers that change the state.
         guard keeper.state.topics[arn]?.subscribers.contains(where: hasToken) == true else { throw invalid("Token") }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Logging
 import NIOCore
 import NIOPosix
 import NIOSSL
-import PostgresWire
 import ProxyCore
 
 /// The protocol-independent part of a client connection: stages, registration, TLS, timeouts and metrics.

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
+package import ClientText
 import Glibc
 import MySQLWire
-package import PostgresWire
+import PostgresWire
 package import ProxyCore
 
 /// How the users in the configuration file authenticate, and which credentials the proxy uses on their behalf.
@@ -42,7 +43,7 @@ package struct FileAuthenticator: Sendable {
                     stored: PasswordDigests.isMD5(text)
                         ? String(text.dropFirst(3)) : PasswordDigests.storedMD5(user: user.name, password: password))
             case (.cleartext, let password?):
-                method = .cleartext { PasswordDigests.equal($0.bytes, password.bytes) }
+                method = .cleartext { $0.bytes.equalsInConstantTime(password.bytes) }
             case (.scram, let password?), (.native, let password?), (.cachingSHA2, let password?):
                 let salt = (0..<16).map { _ in UInt8.random(in: 0...255, using: &generator) }
                 method = .scram(
@@ -60,8 +61,13 @@ package struct FileAuthenticator: Sendable {
 
     package func method(user: String, tls: Bool) -> AuthenticationMethod {
         if iamUsers.contains(user) { return tls ? .cleartext(check: tokenCheck(user)) : .needsTLS }
-        return entries[user]?.method ?? .refuse
+        if let known = entries[user] { return known.method }
+        guard hasOnlyIAM else { return .refuse }
+        return tls ? .cleartext { _ in false } : .needsTLS
     }
+
+    /// If so, an unknown user is asked for a token like any other.
+    private var hasOnlyIAM: Bool { !iamUsers.isEmpty && iamUsers.count == entries.count }
 
     /// A SCRAM salt for an unknown user. Like a real one, it is the same at each attempt.
     func decoySalt(user: String) -> [UInt8] { Array(PasswordDigests.hmac(decoyKey, user.utf8).prefix(16)) }
@@ -82,7 +88,9 @@ package struct FileAuthenticator: Sendable {
 
     package func mysqlMethod(user: String, tls: Bool) -> MySQLAuthenticationMethod {
         if iamUsers.contains(user) { return tls ? .check(tokenCheck(user)) : .needsTLS }
-        return entries[user]?.mysql ?? mysqlDecoy
+        if let known = entries[user] { return known.mysql }
+        guard hasOnlyIAM else { return mysqlDecoy }
+        return tls ? .check { _ in false } : .needsTLS
     }
 
     /// The same exchange as `method`, for a password that nobody knows.
@@ -100,7 +108,7 @@ package struct FileAuthenticator: Sendable {
         switch user.method {
         case .trust: return .trust
         case .iam: return .refuse
-        case .cleartext: return .check { PasswordDigests.equal($0.bytes, password.bytes) }
+        case .cleartext: return .check { $0.bytes.equalsInConstantTime(password.bytes) }
         case .cachingSHA2: return .password(password, plugin: MySQLScrambles.cachingSHA2)
         case .native, nil, .md5, .scram:
             if let digest = nativeDigest(password.reveal()) { return .nativeDigest(digest) }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+package import ClientText
 package import NetworkModel
-package import PostgresWire
 package import ProxyCore
 
 /// The proxy's configuration. The YAML file has the same shape, with names in snake case.
@@ -97,13 +97,6 @@ package struct ProxyConfiguration: Sendable {
             requireTLS = try values.decodeIfPresent(Bool.self, forKey: .requireTLS) ?? false
             readWriteSplit = try values.decodeIfPresent(Bool.self, forKey: .readWriteSplit) ?? false
             allowed = try values.decodeIfPresent([AddressRange].self, forKey: .allowed)
-        }
-
-        package init(name: String, host: String = "127.0.0.1", port: Int, role: Role = .readWrite) {
-            self.name = name
-            self.host = host
-            self.port = port
-            self.role = role
         }
     }
 

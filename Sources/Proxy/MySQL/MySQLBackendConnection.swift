@@ -7,29 +7,6 @@ import NIOPosix
 import NIOSSL
 import ProxyCore
 
-/// What the clients of one MySQL pool share.
-final class MySQLPoolCommon: Initialisable {
-    /// How long a server's verdict on access to a database holds for new clients, in nanoseconds.
-    static let verdictLifetime: Int64 = 10_000_000_000
-
-    let registry = MySQLStatementRegistry()
-    /// Databases that a server allowed this user to use, and when, so that a login can skip the check.
-    private var databases: [String: Int64] = [:]
-
-    /// - Parameter isBusy: whether another check would wait behind other clients, in which case an old answer will do.
-    ///   The server checks access again whenever a backend changes to the database
-    func knows(_ database: String, now: Int64, isBusy: @autoclosure () -> Bool) -> Bool {
-        databases[database].map { now - $0 < Self.verdictLifetime || isBusy() } ?? false
-    }
-
-    func learn(_ database: String, now: Int64) {
-        if databases.count > 1000 { databases.removeAll() }
-        databases[database] = now
-    }
-
-    func forgetDatabases() { databases.removeAll() }
-}
-
 /// One connection to a MySQL or MariaDB server. It logs in, sets up the session, then relays bytes between
 /// `MySQLBackendSession` and the current client.
 ///
@@ -82,7 +59,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
             try deliver(bytes, session)
         } else {
             buffer.writeImmutableBuffer(bytes)
-            try continueLogin(context)
+            try continueLogin()
         }
     }
 
@@ -137,7 +114,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
         owner.backendOpened(self)
     }
 
-    private func continueLogin(_ context: ChannelHandlerContext) throws {
+    private func continueLogin() throws {
         while stage == .loggingIn, session == nil {
             switch try login.receive(&buffer) {
             case .more: return
@@ -146,7 +123,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
             case .startTLS(let request):
                 guard let tls = targetTLS else { throw MySQLWireError.malformed }
                 send(request)
-                try startTLS(tls, context)
+                try startTLS(tls)
                 send(try login.encryptedNow())
             case .ready(let session, let handshake):
                 session.isReadOnly = isSplit
@@ -202,6 +179,8 @@ extension MySQLBackendConnection {
         if let session { send(session.beginStatement(statement)) }
     }
 
+    func run(initialQuery: String) { run(initialQuery) }
+
     func abort() {
         if let session {
             let login = group.authenticator.current(credentials)
@@ -220,7 +199,7 @@ extension MySQLBackendConnection {
         if let session, !isReadOnly { group.shared.learn(status: session.variableStatus) }
     }
 
-    static func isLasting(_ error: MySQLServerError) -> Bool {
+    static func isPermanent(_ error: MySQLServerError) -> Bool {
         // The others refuse the database, the client's host or the authentication plugin.
         MySQLServerError.refusedLoginCodes.contains(error.code)
             || [1044, 1049, 1130, 1251, 1275, 1524, 2059].contains(error.code)
@@ -259,7 +238,7 @@ extension MySQLBackendConnection {
         }
         guard let readOnly = variables["read_only"] else { return nil }
         let generation = (variables["gtid_current_pos"] ?? "").split(separator: ",")
-            .compactMap { $0.split(separator: "-").last.flatMap { Int($0) } }.reduce(0, +)
+            .compactMap { $0.split(separator: "-").last.flatMap { Int($0) } }.reduce(0, &+)
         return TopologyAnswer(isWriter: readOnly == "OFF", lagSeconds: lag, generation: generation)
     }
 }

@@ -96,7 +96,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         guard let backend, let state = backend.session, let session, let pool = lender else { return }
         self.backend = nil
         backend.resumeReads()
-        let usable = state.isQuiet && session.canBeReset
+        let usable = (state.isQuiet || session.isWindingUp) && session.canBeReset
         if usable, session.unlinkIfSettled(), !mustMove {
             pool.release(backend)
         } else if usable, !mustMove {
@@ -179,6 +179,11 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
+    /// What is known about this user's databases, whether or not this client has chosen one.
+    private var databases: MySQLPoolCommon? {
+        poolKey(hasDatabase: true).map { group.pool($0, of: MySQLBackendConnection.self).common }
+    }
+
     /// After authentication, finds the pool and has a server check the password and access to the database.
     private func enter() {
         guard let response = login?.response, let greeting = group.shared.greeting else { return close() }
@@ -207,9 +212,13 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         session.splitsReads = listener.splitsReads && greeting.version.contains("MariaDB")
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
         session.onStatement = statementLog()
+        session.nextStatement = self.session?.nextStatement ?? 1
+        session.knowsDatabase = { [unowned self] in
+            databases?.knows($0, since: group.shared.lastDatabaseDrop, now: Uptime.now(), isBusy: false) ?? false
+        }
         self.session = session
         let knowsDatabase = settings.content.database.map {
-            pool.common.knows($0, now: Uptime.now(), isBusy: pool.isBusy)
+            pool.common.knows($0, since: group.shared.lastDatabaseDrop, now: Uptime.now(), isBusy: pool.isBusy)
         }
         if knowsDatabase ?? true, group.shared.wasAccepted(known) { return sendWelcome() }
         isWelcoming = true
@@ -304,6 +313,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
                 write(bytes, flush: true)
                 guard !isClosed else { return }
             }
+            if backend == nil, needsOtherPool { move() }
             switch need {
             case .bytes:
                 if session.isIdlyLinked { startLingering() }
@@ -453,11 +463,12 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         lastBackend = connection.id
         if session?.droppedDatabase == true {
             session?.droppedDatabase = false
-            pool?.common.forgetDatabases()
+            group.shared.noteDatabaseDrop(now: Uptime.now())
         }
         if mustMove {
             pool?.discard(connection)
             move()
+            if let database = session?.settings.content.database { pool?.common.learn(database, now: Uptime.now()) }
         } else {
             pool?.release(connection)
             if needsOtherPool { move() }

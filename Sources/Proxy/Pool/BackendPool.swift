@@ -155,7 +155,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     /// Lets a client keep its connection briefly, because it may still ask about its last statement.
     func linger(_ client: Backend.Client, on connection: Backend, now: Int64) {
         lingering[client.id] = client
-        if machine.waiting > 0 || isOwed(connection, now: now) { client.stopLingering() }
+        if machine.waiting > 0 || isOwed(connection, now: now) || isOutdated(connection) { client.stopLingering() }
     }
 
     func noLonger(lingering client: Backend.Client) { lingering[client.id] = nil }
@@ -368,10 +368,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         if key.role == .readWrite, connection.isReadOnly {
             // The target was the writer a moment ago.
             group.alarm()
-            forgetOpening(connection)
-            retryLater()
-            connection.close()
-            return
+            return abandonOpening(connection)
         }
         group.count(connection.target, key.role) { $0.databaseConnectionsSetupSucceeded += 1 }
         initialise(connection, isNew: true)
@@ -380,15 +377,13 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func initialise(_ connection: Backend, isNew: Bool) {
         guard let initQuery else { return prepared(connection, isNew: isNew) }
         preparations[connection.id] = .initialise(isNew: isNew, since: Uptime.now())
-        connection.run(initQuery)
+        connection.run(initialQuery: initQuery)
     }
 
     private func prepared(_ connection: Backend, isNew: Bool) {
         preparations[connection.id] = nil
         if isNew, isOutdated(connection) {
-            forgetOpening(connection)
-            retryLater()
-            connection.close()
+            abandonOpening(connection)
         } else if isNew {
             failures = 0
             connection.teach(common)
@@ -407,6 +402,12 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         if key.isSplit { next.client.borrowFailed(.noReader) } else { request(next.client, settings: next.settings) }
     }
 
+    private func abandonOpening(_ connection: Backend) {
+        forgetOpening(connection)
+        retryLater()
+        connection.close()
+    }
+
     private func forgetOpening(_ connection: Backend) {
         guard connections.removeValue(forKey: connection.id) != nil else { return }
         machine.openFailed()
@@ -416,11 +417,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     func backendFailed(_ connection: Backend, _ error: Backend.Failure) {
         group.count(connection.target, key.role) { $0.databaseConnectionsSetupFailed += 1 }
         forgetOpening(connection)
-        let isLasting = Backend.isLasting(error)
-        if isLasting { Backend.forgetWelcomes(common) }
+        let isPermanent = Backend.isPermanent(error)
+        if isPermanent { Backend.forgetWelcomes(common) }
         // Split reads fall back to the writer instead of waiting for a reader.
-        if isLasting || key.isSplit { dismissAll(error) }
-        if isLasting { return }
+        if isPermanent || key.isSplit { dismissAll(error) }
+        if isPermanent { return }
         if Backend.isServerFull(error) {
             // The budget now paces the attempts. A long backoff would keep this pool out of its queue.
             group.shared.budget.noteFull(connection.target.description, now: Uptime.now())
@@ -450,8 +451,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             if let error = connection.ownError { return initialQueryFailed(on: connection, error) }
             guard connection.isInTransaction else { return prepared(connection, isNew: isNew) }
             // A client's statements would join this transaction, and be acknowledged without being committed.
-            group.logger.error("initial query left a transaction open; end it with COMMIT")
-            return connection.close()
+            return initialQueryFailed(on: connection, "it left a transaction open; end it with COMMIT")
         }
         if connection.ownError != nil || connection.isInTransaction {
             preparations[connection.id] = nil

@@ -76,12 +76,14 @@ protocol PooledBackend: AnyObject {
     func abort()
     /// Runs an internal statement, then calls the owner's `backendQuiet`.
     func run(_ statement: String)
+    /// Like `run`, for the statements that every client's session starts from.
+    func run(initialQuery: String)
     func reset(rollBack: Bool, discard: Bool)
     /// Records in `common` the server properties that a new connection learned and that clients are sent.
     func teach(_ common: Common)
 
     /// Whether a login error is permanent: wrong password, unknown database or role, permission denied.
-    static func isLasting(_ failure: Failure) -> Bool
+    static func isPermanent(_ failure: Failure) -> Bool
     /// Whether a login error means that the server has no connection left for any user.
     static func isServerFull(_ failure: Failure) -> Bool
     /// The error, with this message, that clients get if the initial query fails.

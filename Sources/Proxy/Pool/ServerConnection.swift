@@ -101,7 +101,7 @@ class ServerConnection: RelayEnd {
     }
 
     /// Starts TLS on the connection.
-    final func startTLS(_ tls: NIOSSLContext, _ context: ChannelHandlerContext) throws {
+    final func startTLS(_ tls: NIOSSLContext) throws {
         try addTLS(NIOSSLClientHandler(context: tls, serverHostname: target.serverName))
         usesTLS = true
     }

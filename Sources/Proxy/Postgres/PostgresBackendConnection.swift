@@ -39,7 +39,7 @@ final class PostgresBackendConnection: ServerConnection, PooledBackend {
             try deliver(bytes, session)
         } else {
             buffer.writeImmutableBuffer(bytes)
-            try continueLogin(context)
+            try continueLogin()
         }
     }
 
@@ -58,7 +58,7 @@ final class PostgresBackendConnection: ServerConnection, PooledBackend {
         }
     }
 
-    private func continueLogin(_ context: ChannelHandlerContext) throws {
+    private func continueLogin() throws {
         while stage == .loggingIn {
             let action = try login.receive(&buffer) { salt, iterations in
                 group.shared.saltedPassword(credentials, salt: salt, iterations: iterations)
@@ -69,7 +69,7 @@ final class PostgresBackendConnection: ServerConnection, PooledBackend {
                 if bytes.readableBytes > 0 { send(bytes) }
             case .startTLS:
                 guard let tls = targetTLS else { throw PostgresWireError.unexpected(kind: 0x53) }
-                try startTLS(tls, context)
+                try startTLS(tls)
                 send(login.encrypted())
             case .ready(let session):
                 self.session = session
@@ -109,6 +109,10 @@ extension PostgresBackendConnection {
         if let session { send(session.beginStatement(statement)) }
     }
 
+    func run(initialQuery: String) {
+        if let session { send(session.beginInitialQuery(initialQuery)) }
+    }
+
     func abort() {
         if let session, !session.secret.isEmpty {
             _ = CancelSender.send(
@@ -129,10 +133,9 @@ extension PostgresBackendConnection {
         common.welcomes = [:]
     }
 
-    static func isLasting(_ error: ServerError) -> Bool {
+    static func isPermanent(_ error: ServerError) -> Bool {
         let code = error.code
-        return code.hasPrefix("28") || code.hasPrefix("3D") || code.hasPrefix("42") || code == "08P01"
-            || code == "0A000"
+        return ["28", "3D", "42"].contains(code.prefix(2)) || ["08P01", "0A000", "55000", "58P01"].contains(code)
     }
 
     /// The limits of a role and of a database have the same code.

@@ -17,6 +17,8 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     private var login: PostgresClientLogin?
     /// From the configuration that the login was checked against. A reload may replace that before the login ends.
     private var loginCredentials: BackendCredentials?
+    /// Likewise, whether the user was an administrator then.
+    private var wasAdmin = false
     private var secret: [UInt8] = []
     private var pool: BackendPool<PostgresBackendConnection>?
     /// The pool of the current or requested backend: `pool` or its reader pool.
@@ -128,6 +130,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
         let method = group.authenticator.method(user: user, tls: usesTLS)
         loginCredentials = group.authenticator.backendCredentials(user: user)
+        wasAdmin = loop.configuration.adminUsers.contains(user)
         let salt =
             if case .refuse = method { group.authenticator.decoySalt(user: user) } else {
                 secret.map { _ in UInt8.random(in: 0...255) }
@@ -164,7 +167,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     private func enter() {
         login = nil
         countLogin()
-        if database == "borealis", loop.configuration.adminUsers.contains(user) {
+        if database == "borealis", wasAdmin, loop.configuration.adminUsers.contains(user) {
             enterAdmin()
             return
         }
@@ -185,7 +188,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             welcomeKey.isEmpty
                 ? PostgresPoolCommon.Welcome(settings: .none, reported: defaults) : pool.common.welcomes[welcomeKey]
         }
-        if let known {
+        if let known, group.shared.wasAccepted(credentials) {
             welcome(from: known, initial)
             return
         }
@@ -211,6 +214,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     /// Converts the startup parameters to settings. If one cannot be converted, rejects the client and returns nil.
     private func startupSettings() -> SessionSettings? {
         var values: [String: SessionSettings.Assignment] = [:]
+        var options = values
         for (name, value) in startup?.pairs ?? [] {
             switch name.lowercased() {
             case "user", "database", "replication": continue
@@ -219,13 +223,14 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
                     reject(.fatal("0A000", "the proxy supports only -c name=value in the startup options"))
                     return nil
                 }
-                for (name, value) in settings { values[name.lowercased()] = .value(value) }
+                for (name, value) in settings { options[name.lowercased()] = .value(value) }
             case let other where other.hasPrefix("_pq_."): continue
             case let other: values[other] = .value(value)
             }
         }
         startup = nil
-        return SessionSettings(values)
+        // As on the server, a parameter of its own overrides `options`.
+        return SessionSettings(options.merging(values) { $1 })
     }
 
     private func welcome(from known: PostgresPoolCommon.Welcome, _ initial: SessionSettings) {
@@ -356,8 +361,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         if let bytes = toClient.take() { write(bytes, flush: true) }
         if readsPaused, backend.isWritable, session.pendingBytes <= ClientConnection.readAhead { resumeReads() }
         if session.takeSilentEnd() {
-            let step = session.advance(.ready, toClient: &toClient)
-            perform(step, &toClient)
+            perform(session.advance(.ready, toClient: &toClient))
         }
     }
 
@@ -377,8 +381,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         backend = connection
         // When this client arrived, the pool may not have had a connection to learn the defaults from.
         if isWelcoming, let defaults = pool?.common.defaults { session.defaults = defaults }
-        var out = RelayOutput()
-        perform(isWelcoming ? session.linkForWelcome(state) : session.link(state), &out)
+        perform(isWelcoming ? session.linkForWelcome(state) : session.link(state))
     }
 
     func borrowFailed(_ failure: BorrowFailure<ServerError>) {
@@ -412,7 +415,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         case .moved:
             if let bytes = out.take() { write(bytes, flush: false) }
             if !isWritable { backend?.pauseReads() }
-            return perform(session.advance(outcome, toClient: &out), &out)
+            return perform(session.advance(outcome, toClient: &out))
         case .ready:
             count(requests: backend?.session?.takeAnswered() ?? 0)
             // If a read fails on a reader, its latency runs until the writer's response.
@@ -421,10 +424,10 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
         let step = session.advance(outcome, toClient: &out)
         if let bytes = out.take() { write(bytes, flush: true) }
-        perform(step, &out)
+        perform(step)
     }
 
-    private func perform(_ step: PostgresClientSession.Step, _ out: inout RelayOutput) {
+    private func perform(_ step: PostgresClientSession.Step) {
         switch step {
         case .none: break
         case .pump:

@@ -45,6 +45,8 @@ final class GroupContext {
         for pool in pools.values {
             pool.configure(renewing: isInitialisedOtherwise || added.contains(pool.key.credentials))
         }
+        // The limit on a reader's lag may have changed.
+        update(topology)
         monitor?.configure()
     }
 

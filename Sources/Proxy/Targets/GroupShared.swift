@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Logging
 import MySQLWire
 import NIOCore
@@ -21,6 +22,7 @@ final class GroupShared: Sendable {
     private let accepted = Mutex<Set<BackendCredentials>>([])
     /// Databases that should have no unused backends, and until when.
     private let vacated = Mutex<[String: Int64]>([:])
+    private let databaseDrop = Atomic<Int64>(.min)
     private static let vacatedMost = 100
     /// How long PostgreSQL waits for other sessions to leave a database (`CountOtherDBBackends`).
     private static let vacateNanoseconds: Int64 = 5_000_000_000
@@ -54,6 +56,11 @@ final class GroupShared: Sendable {
     }
 
     func isVacated(_ database: String, now: Int64) -> Bool { vacated.withLock { $0[database] ?? 0 > now } }
+
+    /// When a MySQL client last dropped a database, in `Uptime`.
+    var lastDatabaseDrop: Int64 { databaseDrop.load(ordering: .relaxed) }
+
+    func noteDatabaseDrop(now: Int64) { databaseDrop.max(now, ordering: .relaxed) }
 
     func keyPair() -> PasswordEncryption.KeyPair? {
         knownKeyPair.withLock { known in

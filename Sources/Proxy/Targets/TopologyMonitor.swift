@@ -91,7 +91,8 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     /// Replaces the list of targets. Those that remain keep their connections and state.
     private func follow(_ targets: [ProxyConfiguration.Address]) {
         for probe in probes where !targets.contains(probe.target) { probe.connection?.close() }
-        probes = targets.map { target in
+        var seen: Set<ProxyConfiguration.Address> = []
+        probes = targets.filter { seen.insert($0).inserted }.map { target in
             if let known = probes.first(where: { $0.target == target }) { return known }
             nextProbe += 1
             return Probe(id: nextProbe, target: target)
@@ -193,7 +194,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         }
         lost(connection)
         probes[index].failures += 1
-        if Backend.isLasting(error) { probes[index].refusals += 1 }
+        if Backend.isPermanent(error) { probes[index].refusals += 1 }
         let now = Uptime.now()
         // The next writer may be starting up, so for a while retry at the polling interval, without backoff.
         let isUrgent = current.writer == nil && now < alarmUntil + urgent

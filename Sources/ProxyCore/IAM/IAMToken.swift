@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import ClientText
-public import PostgresWire
+public import ClientText
+internal import PostgresWire
 
 /// Provides signing secrets. The proxy does not need to know who owns an access key.
 public protocol AccessKeyProvider: Sendable {
@@ -110,7 +110,7 @@ public struct IAMToken: Sendable {
     /// Throws unless the token was signed with the key `lastingKeyID`, or with the derived temporary key that it names.
     public func check(signedWith lasting: Secret) throws(Refusal) {
         let secret = session?.secret(of: accessKeyID, from: lasting) ?? lasting
-        guard PasswordDigests.equal(Array(signature.utf8), Array(sign(secret).utf8)) else { throw .badSignature }
+        guard signature.utf8.equalsInConstantTime(sign(secret).utf8) else { throw .badSignature }
     }
 
     private func sign(_ secret: Secret) -> String {

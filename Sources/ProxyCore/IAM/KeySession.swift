@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import ClientText
-public import PostgresWire
+public import ClientText
+internal import PostgresWire
 
 /// The part of a session token that describes its temporary access key: the long-term parent key and the expiry time.
 ///

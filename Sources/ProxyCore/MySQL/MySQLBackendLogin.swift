@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import MySQLWire
 public import NIOCore
-internal import PostgresWire
 
 /// The proxy logging in to a MySQL or MariaDB server: from the server's greeting to OK.
 ///

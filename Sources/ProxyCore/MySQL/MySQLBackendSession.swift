@@ -19,7 +19,7 @@ public final class MySQLBackendSession {
         /// An EOF flagged a session state change; the next OK carries the details.
         public var owesTrack = false
         public var hasRows = false
-        /// An OK was followed by another result.
+        /// A result was followed by another.
         public var hasSeveralResults = false
         public var cursorOpen = false
     }
@@ -70,8 +70,6 @@ public final class MySQLBackendSession {
         weak var soleUser: MySQLClientStatement?
     }
 
-    /// Longest packet that is buffered until complete; rows are streamed.
-    public static let heldPacketLimit = 16 << 20
     /// Maximum number of statements kept prepared on one backend.
     public static let preparedLimit = 500
     /// And on all of a server's backends: half of the default `max_prepared_stmt_count`, which counts all sessions.
@@ -323,7 +321,6 @@ public final class MySQLBackendSession {
                 index = min(limit, end)
                 continue
             }
-            guard header.length <= MySQLBackendSession.heldPacketLimit else { throw .tooLong(header.length) }
             guard limit <= end else { break }
             guard front != nil else {
                 try unexpected(input, index, limit)
@@ -424,7 +421,7 @@ public final class MySQLBackendSession {
                 continues = payload.readableBytes == MySQLPacket.largestPayload
             }
         case .simple, .query, .cursor:
-            if first == 0 { return try ok(front, payload, input, index, &replacement) }
+            if first == 0 { return try ok(front, payload, &replacement) }
             if first == 0xfe, payload.readableBytes < 9 { return try endOfRows(front, payload) }
             guard front.kind != .simple else { throw .malformed }
             if first == 0xfb {
@@ -440,8 +437,7 @@ public final class MySQLBackendSession {
     }
 
     private func ok(
-        _ front: Expectation, _ payload: ByteBuffer, _ input: ByteBuffer, _ index: Int,
-        _ replacement: inout ByteBuffer?
+        _ front: Expectation, _ payload: ByteBuffer, _ replacement: inout ByteBuffer?
     ) throws(MySQLWireError) {
         var track = MySQLSessionTrack()
         var end = payload.writerIndex
@@ -471,7 +467,6 @@ public final class MySQLBackendSession {
             var packet = ByteBuffer()
             MySQLPacket.write(plain, sequence: lastSequence, to: &packet)
             replacement = packet
-            ok.status.insert(.sessionStateChanged)
         }
         if !ok.status.contains(.moreResults) { finish(front) }
     }
@@ -514,6 +509,7 @@ public final class MySQLBackendSession {
         if !front.swallowed {
             report.warnings = Int(eof.warnings)
             report.hasRows = true
+            if eof.status.contains(.moreResults) { report.hasSeveralResults = true }
             if eof.status.contains(.sessionStateChanged) { report.owesTrack = true }
             report.cursorOpen = front.kind == .fetch && !eof.status.contains(.lastRowSent)
         }

@@ -118,7 +118,7 @@ public struct MySQLClassifier: Sendable {
             case .end, MySQLClassifier.semicolon: return
             case .word:
                 previousInto = scanner.isWord("into")
-                word(scanner, &effects)
+                word(scanner, at: scanner.token, &effects)
             case .assign: if sawVariable { effects.flags.insert(.assignsVariables) }
             case .userVariable:
                 sawVariable = true
@@ -126,9 +126,18 @@ public struct MySQLClassifier: Sendable {
                 if returns { effects.flags.insert(.returnsVariables) }
             case .systemVariable:
                 systemVariable(scanner, &effects)
-            case .quotedName, .string, .number, .symbol: break
+            case .quotedName: quotedName(scanner, &effects)
+            case .string, .number, .symbol: break
             }
         }
+    }
+
+    /// Query builders quote function names too.
+    @inline(__always)
+    private func quotedName(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
+        var probe = scanner
+        guard scanner.token.count >= "`get_lock`".utf8.count, probe.next() == .symbol(UInt8(ascii: "(")) else { return }
+        word(scanner, at: scanner.token.dropFirst().dropLast(), &effects)
     }
 
     private func systemVariable(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
@@ -138,18 +147,19 @@ public struct MySQLClassifier: Sendable {
     }
 
     @inline(__always)
-    private func word(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
-        let range = scanner.token
+    private func word(_ scanner: MySQLScanner, at range: Range<Int>, _ effects: inout MySQLEffects) {
         guard range.count >= 8 else { return }
         switch scanner.lowercasedFirst(range.lowerBound) {
-        case UInt8(ascii: "g") where scanner.isWord("get_lock"): lockFunction(scanner, &effects)
-        case UInt8(ascii: "l") where scanner.isWord("last_insert_id"): insertIDFunction(scanner, &effects)
-        case UInt8(ascii: "r") where scanner.isWord("returning"): effects.flags.insert(.changesInsertID)
-        case UInt8(ascii: "f") where scanner.isWord("found_rows"), UInt8(ascii: "r") where scanner.isWord("row_count"):
+        case UInt8(ascii: "g") where scanner.spells(range, "get_lock"): lockFunction(scanner, &effects)
+        case UInt8(ascii: "l") where scanner.spells(range, "last_insert_id"): insertIDFunction(scanner, &effects)
+        case UInt8(ascii: "r") where scanner.spells(range, "returning"): effects.flags.insert(.changesInsertID)
+        case UInt8(ascii: "f") where scanner.spells(range, "found_rows"),
+            UInt8(ascii: "r") where scanner.spells(range, "row_count"):
             effects.flags.insert(.readsDiagnostics)
-        case UInt8(ascii: "s") where scanner.isWord("sql_calc_found_rows"): effects.flags.insert(.leavesDiagnostics)
-        case UInt8(ascii: "r") where scanner.isWord("release_lock"): effects.flags.insert(.releasesLock)
-        case UInt8(ascii: "r") where scanner.isWord("release_all_locks"): effects.changes.append(.unlockAll)
+        case UInt8(ascii: "s") where scanner.spells(range, "sql_calc_found_rows"):
+            effects.flags.insert(.leavesDiagnostics)
+        case UInt8(ascii: "r") where scanner.spells(range, "release_lock"): effects.flags.insert(.releasesLock)
+        case UInt8(ascii: "r") where scanner.spells(range, "release_all_locks"): effects.changes.append(.unlockAll)
         default: break
         }
     }
@@ -532,9 +542,10 @@ extension MySQLClassifier {
             case .number, .string, .word:
                 assignment.tokens += 1
                 assignment.constant = sign + scanner.string(scanner.token)
-                if token == .word { word(scanner, &effects) }
+                if token == .word { word(scanner, at: scanner.token, &effects) }
             default:
                 if token == .systemVariable { systemVariable(scanner, &effects) }
+                if token == .quotedName { quotedName(scanner, &effects) }
                 assignment.tokens += 2
             }
             if assignment.tokens > 1 { assignment.constant = nil }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import ClientText
+public import ClientText
 public import MySQLWire
 public import NIOCore
-public import PostgresWire
 
 /// How a MySQL client proves who it is.
 public enum MySQLAuthenticationMethod: Sendable {
@@ -193,12 +192,13 @@ public struct MySQLClientLogin {
         case .password(let secret, _):
             if plugin == MySQLScrambles.native {
                 let expected = MySQLScrambles.native(password: secret.bytes, challenge: challenge)
-                return MySQLScrambles.equal(answer, expected) ? accepted(ByteBuffer()) : denied()
+                return answer.equalsInConstantTime(expected) ? accepted(ByteBuffer()) : denied()
             }
             // An empty password is sent as one zero byte.
             let given = answer == [0] ? [] : answer
             guard MySQLScrambles.verifyCachingSHA2(given, challenge: challenge, password: secret.bytes) else {
-                return denied()
+                // As in MySQL. Some drivers compute the digest wrongly, and only ever log in this way.
+                return given.isEmpty ? denied() : askForPassword()
             }
             return accepted(given.isEmpty ? ByteBuffer() : packet { $0.writeBytes([1, 3]) })
         case .nativeDigest(let stored):
@@ -206,11 +206,16 @@ public struct MySQLClientLogin {
                 ? accepted(ByteBuffer()) : denied()
         case .check:
             if plugin == MySQLScrambles.clear { return check(MySQLClientLogin.withoutZero(answer)) }
-            // Full authentication: the digest is of no use without the password.
-            state = .fullPassword
-            return .reply(packet { $0.writeBytes([1, 4]) })
+            // The digest is of no use without the password.
+            return askForPassword()
         case .trust, .refuse, .needsTLS: return denied()
         }
+    }
+
+    /// Begins caching_sha2_password's full authentication.
+    private mutating func askForPassword() -> Action {
+        state = .fullPassword
+        return .reply(packet { $0.writeBytes([1, 4]) })
     }
 
     private mutating func fullPassword(_ payload: ByteBuffer) -> Action {
@@ -228,6 +233,9 @@ public struct MySQLClientLogin {
     private static func withoutZero(_ bytes: [UInt8]) -> [UInt8] { bytes.last == 0 ? Array(bytes.dropLast()) : bytes }
 
     private mutating func check(_ password: [UInt8]) -> Action {
+        if case .password(let secret, _) = method {
+            return password.equalsInConstantTime(secret.bytes) ? accepted(ByteBuffer()) : denied()
+        }
         guard case .check(let check) = method else { return denied() }
         state = .checking
         return .check(Secret(String(decoding: password, as: UTF8.self).boundingMarks), check)

@@ -13,7 +13,9 @@ extension MySQLClientSession {
 
     func apply(_ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession) {
         notePins(effects, report, on: backend)
-        if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables]) {
+        // The server does not report what a query assigns, and the end of a long one is unread.
+        let mayAssign = effects.flags.contains(.truncated) && backend.isMariaDB
+        if mayAssign || !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables]) {
             (needsAudit, hasAssigned) = (true, true)
         }
         if effects.flags.contains(.releasesLock) { needsAudit = true }
@@ -41,7 +43,9 @@ extension MySQLClientSession {
         // Never subject to `excusedPins`: the next client's changes would not be reported.
         if effects.flags.contains(.changesTracking) { pin(.processState) }
         if effects.flags.contains(.setsSystemVariable), !backend.tracks { pin(.unknownSetting) }
-        if effects.flags.contains(.truncated), report.track.stateChanged { pin(.largeStatement) }
+        // The server does not report the locks that an unread statement takes.
+        let mayHaveRunMore = report.hasSeveralResults && settings.content.multiStatements
+        if effects.flags.contains(.truncated), report.track.stateChanged || mayHaveRunMore { pin(.largeStatement) }
         if effects.flags.contains(.definition) { registry.forgetAll() }
         // If a script changes the current database, it is not known which tables its names refer to.
         let blursNames = effects.flags.contains(.renames) || effects.isScript && report.track.schema != nil

@@ -137,10 +137,7 @@ extension MySQLClientSession {
         case .sendLongData: return try sendLongData(front, &toBackend)
         case .closeStatement: try closeStatement(front, &toBackend)
         case .resetStatement: return try resetStatement(front, &toBackend, &toClient)
-        case .initDatabase:
-            guard isLinked else { return .backend(last: false) }
-            current.database = pending?.getString(at: front.start + 1, length: front.length - 1)?.boundingMarks
-            forward(front, .simple, MySQLEffects(), &toBackend)
+        case .initDatabase: return initDatabase(front, &toBackend, &toClient)
         case .setOption: setOption(front, &toBackend, &toClient)
         case .resetConnection:
             let dirty = isLinked
@@ -165,10 +162,24 @@ extension MySQLClientSession {
             forward(
                 front, MySQLCommand(rawValue: front.command) == .statistics ? .text : .fieldList, MySQLEffects(),
                 &toBackend)
-        case nil:
-            answer(MySQLServerError(code: 1047, state: "08S01", message: "Unknown command"), &toClient)
-            drop(front)
+        case nil: answerUnknownCommand(front, &toClient)
         }
+        return nil
+    }
+
+    private func initDatabase(_ front: Front, _ toBackend: inout RelayOutput, _ toClient: inout RelayOutput) -> Need? {
+        let name = pending?.getString(at: front.start + 1, length: front.length - 1)?.boundingMarks
+        if isLinked {
+            current.database = name
+            forward(front, .simple, MySQLEffects(), &toBackend)
+            return nil
+        }
+        // A backend for clients without a database is closed once it has one. WordPress would close one a page.
+        guard settings.content.database == nil, settings.content.prepared.isEmpty, let name, name.isASCII,
+            knowsDatabase(name)
+        else { return .backend(last: false) }
+        settings = settings.changed { $0.database = name }
+        answerOK(front, &toClient)
         return nil
     }
 
@@ -200,8 +211,17 @@ extension MySQLClientSession {
         out.write { MySQLPacket.write(payload, sequence: answerSequence, to: &$0) }
     }
 
+    private func answerUnknownCommand(_ front: Front, _ out: inout RelayOutput) {
+        answer(MySQLServerError(code: 1047, state: "08S01", message: "Unknown command"), &out)
+        drop(front)
+    }
+
     private func setOption(_ front: Front, _ toBackend: inout RelayOutput, _ toClient: inout RelayOutput) {
-        let option = pending?.getInteger(at: front.start + 1, endianness: .little, as: UInt16.self) ?? 1
+        // The server would refuse it too, and then have another setting than the proxy has recorded.
+        guard front.available >= 3,
+            let option = pending?.getInteger(at: front.start + 1, endianness: .little, as: UInt16.self),
+            option <= 1
+        else { return answerUnknownCommand(front, &toClient) }
         settings = settings.changed { $0.multiStatements = option == 0 }
         base = base.changed { $0.multiStatements = option == 0 }
         if isLinked { return forward(front, .simple, MySQLEffects(), &toBackend) }
@@ -289,7 +309,7 @@ extension MySQLClientSession {
             let text = UnsafeRawBufferPointer(rebasing: bytes[from..<(from + count)])
             let effects = MySQLClassifier().effects(of: text, mode: mode, truncated: !front.isWhole)
             let mayPin = !effects.isPlain || front.command != MySQLCommand.query.rawValue
-            return (effects, mayPin ? Fingerprint.ofMySQL(text) : "")
+            return (effects, mayPin ? Fingerprint.ofMySQL(text, mode: mode) : "")
         }
         // If a statement pins although its text shows no reason, a procedure is the cause.
         frontFingerprint = fingerprint.isEmpty ? "CALL or other statement with side effects" : fingerprint
@@ -374,16 +394,17 @@ extension MySQLClientSession {
             return nil
         }
         let number = nextStatement
-        if !isPinned, let known = registry.find(text, under: settings), var answer = known.answer {
-            answer.setInteger(
-                number, at: answer.readerIndex + MySQLSharedStatement.numberOffset, endianness: .little)
+        if !isPinned, let known = registry.find(text, under: settings),
+            let answer = known.answer(number: number, status: localStatus)
+        {
             toClient.append(answer)
             add(known)
             drop(front)
             return nil
         }
-        guard let backend else { return .backend(last: false) }
         let effects = classify(front)
+        // The execution will use the same backend.
+        guard let backend else { return .backend(last: effects.flags.contains(.readsDiagnostics)) }
         var shared = registry.add(text, under: settings, effects: effects)
         if isInUse(shared.identity) { shared = shared.copy() }
         // The server assigns a new number, and would keep the old statement unless it is closed.
@@ -490,7 +511,7 @@ extension MySQLClientSession {
         setNumber(number, front)
         current.statement = statement
         if !effects.pins.isEmpty || !effects.flags.isEmpty {
-            frontFingerprint = statement.shared.text.withUnsafeReadableBytes { Fingerprint.ofMySQL($0) }
+            frontFingerprint = statement.shared.text.withUnsafeReadableBytes { Fingerprint.ofMySQL($0, mode: mode) }
         }
         forward(front, wantsCursor ? .cursor : .query, effects, &toBackend)
         return nil

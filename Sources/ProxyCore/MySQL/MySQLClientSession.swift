@@ -95,7 +95,8 @@ public final class MySQLClientSession {
     private var lastStatus: MySQLStatus
     let registry: MySQLStatementRegistry
     var statements: [UInt32: MySQLClientStatement] = [:]
-    var nextStatement: UInt32 = 1
+    /// A session that replaces another continues its numbers, as drivers may still close the old statements.
+    public var nextStatement: UInt32 = 1
     /// Bytes of the texts in `statements`.
     var preparedBytes = 0
     public internal(set) var lastInsertID: UInt64 = 0
@@ -130,6 +131,8 @@ public final class MySQLClientSession {
     var suspicious = false
     /// User variables may have values that no statement text shows.
     var hasAssigned = false
+    /// The last command's effects, while its outcome is being settled.
+    private var settled = MySQLEffects()
     /// A procedure may have made a temporary table: the audit asks whether any was made on this connection.
     var hasCalled = false
     /// A procedure failed, which discards the report of its system variables: the audit compares them with `settings`.
@@ -144,6 +147,8 @@ public final class MySQLClientSession {
     public internal(set) var pending: ByteBuffer?
     /// Called with the `LoggedText` of each query or preparation as it leaves `pending`.
     public var onStatement: ((String) -> Void)?
+    /// Whether a server has recently let this user into a database.
+    public var knowsDatabase: (String) -> Bool = { _ in false }
     var current = Command()
     /// The cached classification of the text at the front of `pending`.
     var frontEffects: MySQLEffects?
@@ -411,8 +416,17 @@ public final class MySQLClientSession {
             if detour != nil, !isLinked { endDetour(&out) }
             return step
         case (.settling, .internalDone):
+            let (report, settled) = (backend.report, exchange(&settled, with: MySQLEffects()))
+            // A trigger may have set a user variable. MySQL says so with the next OK. MariaDB forgets it, and an audit
+            // after every duplicate key would cost too much, so there only a SIGNAL counts.
+            if settled.changesRows, let error = report.error,
+                backend.isMariaDB ? error.state.hasPrefix("45") : report.track.stateChanged
+            {
+                (needsAudit, hasAssigned) = (true, true)
+            }
             noteTrack(backend)
-            let step = afterCommand(lingers: backend.report.warnings > 0 || (backend.report.error != nil && needsAudit))
+            let hasDiagnostics = report.warnings > 0 || settled.flags.contains(.leavesDiagnostics)
+            let step = afterCommand(lingers: hasDiagnostics || (report.error != nil && needsAudit))
             if detour != nil { endDetour(&out) }
             return step
         case (.auditing, .internalDone):
@@ -442,6 +456,8 @@ public final class MySQLClientSession {
             insertHome = ObjectIdentifier(backend)
             backend.insertOwner = ObjectIdentifier(self)
         }
+        // An error does not report the id that the statement has generated.
+        if report.error != nil, backend.insertOwner != ObjectIdentifier(self) { backend.insertOwner = nil }
         noteStatement(report)
         let wroteNothing = splitsReads && detour == nil && notePosition(report, effects)
         if let prepared = current.preparation, report.error == nil { add(prepared) }
@@ -460,11 +476,15 @@ public final class MySQLClientSession {
         if report.owesTrack, backend.isMariaDB, !effects.flags.contains(.changesInsertID) {
             (needsAudit, hasAssigned) = (true, true)
         }
-        let mayReadMore = needsAudit && (current.preparation?.effects ?? effects).flags.contains(.readsDiagnostics)
+        // A statement that has only been prepared has yet to read them.
+        let mayReadMore =
+            current.preparation?.effects.flags.contains(.readsDiagnostics)
+            ?? (needsAudit && effects.flags.contains(.readsDiagnostics))
         current = Command()
         if report.error != nil || report.owesTrack {
             // An error carries no transaction status, and a result set no details of session changes.
             phase = .settling
+            settled = effects
             return .sendInternal(backend.beginPing())
         }
         let hasDiagnostics = report.warnings > 0 || effects.flags.contains(.leavesDiagnostics) || wroteNothing
@@ -514,6 +534,9 @@ public final class MySQLClientSession {
         guard let backend, case .active = phase else { return false }
         return backend.isQuiet && !backend.isInTransaction && !isHeld && !isPinned
     }
+
+    /// The client's command is answered, and only the proxy's own short query about it is under way.
+    public var isWindingUp: Bool { [.settling, .auditing, .askingInsertID, .marking].contains(phase) }
 
     /// No command has been partially sent to the backend.
     public var canBeReset: Bool { bodyRemaining == 0 && !bodyContinues && !(backend?.takesFile ?? false) }

@@ -93,12 +93,15 @@ public final class MySQLSettings: Sendable, Equatable {
         var steps: [Step] = []
         let (old, new) = (applied.content, content)
         let isOtherDatabase = new.database?.exact != old.database?.exact
+        // The server reads the database's name in the previous client's character set.
+        let needsUTF8 = isOtherDatabase && new.database?.isASCII == false
+        if needsUTF8 { steps.append(.query("SET NAMES utf8mb4")) }
         if let database = new.database, isOtherDatabase { steps.append(.initDatabase(database)) }
         if new.multiStatements != old.multiStatements { steps.append(.multiStatements(new.multiStatements)) }
         var parts: [String] = []
         // NAMES resets the four variables it stands for. DEFAULT would give them the server's global values instead.
         let renamed =
-            new.names != old.names
+            needsUTF8 || new.names != old.names
             || old.variables.keys.contains { MySQLSettings.isCoveredByNames($0) && new.variables[$0] == nil }
         if renamed { parts.append(new.names ?? "NAMES utf8mb4 COLLATE utf8mb4_general_ci") }
         for name in old.variables.keys.sorted() where new.variables[name] == nil {

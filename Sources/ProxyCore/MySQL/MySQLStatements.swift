@@ -24,6 +24,8 @@ public final class MySQLSharedStatement {
     /// The packets of the server's prepare response, replayed with the statement number replaced. Nil until the first
     /// response, or if it is too long to keep.
     var answer: ByteBuffer?
+    /// The second in which `answer` was asked for.
+    fileprivate var second: Int64 = 0
     /// Whether its text contains a user variable.
     private(set) lazy var namesUserVariable = text.withUnsafeReadableBytes { bytes in
         var scanner = MySQLScanner(bytes)
@@ -45,6 +47,21 @@ public final class MySQLSharedStatement {
             text: text, database: database, parsingKey: key ?? parsingKey, effects: effects)
         other.parameterCount = parameterCount
         return other
+    }
+
+    /// `answer` for another client, whose driver takes its transaction state from the EOF packets.
+    func answer(number: UInt32, status: MySQLStatus) -> ByteBuffer? {
+        guard var answer else { return nil }
+        answer.setInteger(number, at: answer.readerIndex + Self.numberOffset, endianness: .little)
+        var start = answer.readerIndex
+        while let header = answer.getInteger(at: start, endianness: .little, as: UInt32.self) {
+            // The status follows the header byte and the warning count.
+            if answer.getInteger(at: start + 4, as: UInt8.self) == 0xfe {
+                answer.setInteger(status.rawValue, at: start + 7, endianness: .little)
+            }
+            start += 4 + Int(header & 0xff_ffff)
+        }
+        return answer
     }
 
     /// The offset of the statement number in `answer`: after the packet header and the OK byte.
@@ -69,7 +86,10 @@ public final class MySQLStatementRegistry {
     /// SET NAMES texts that a server has accepted, so the proxy can answer repeats locally.
     private var acceptedNames: Set<String> = []
 
-    public init() {}
+    private let second: () -> Int64
+
+    /// - Parameter second: the current time in whole seconds
+    public init(second: @escaping () -> Int64 = { 0 }) { self.second = second }
 
     public var count: Int { known.count }
 
@@ -79,8 +99,13 @@ public final class MySQLStatementRegistry {
 
     func hasAccepted(names: String) -> Bool { acceptedNames.contains(names) }
 
+    /// A statement's `answer` lasts only for the current second, because the schema can change through other pools or
+    /// without the proxy.
     func find(_ text: ByteBuffer, under settings: MySQLSettings) -> MySQLSharedStatement? {
-        known[Key(settings: settings.parsingKey, text: text)]
+        guard let found = known[Key(settings: settings.parsingKey, text: text)] else { return nil }
+        let now = second()
+        if found.second != now { (found.second, found.answer) = (now, nil) }
+        return found
     }
 
     func add(_ text: ByteBuffer, under settings: MySQLSettings, effects: MySQLEffects) -> MySQLSharedStatement {
@@ -91,6 +116,7 @@ public final class MySQLStatementRegistry {
         let copy = ByteBuffer(bytes: text.readableBytesView)
         let made = MySQLSharedStatement(
             text: copy, database: settings.content.database, parsingKey: key, effects: effects)
+        made.second = second()
         known[Key(settings: key, text: copy)] = made
         bytes += copy.readableBytes + key.utf8.count
         return made

@@ -10,8 +10,9 @@ public enum Audit {
     ///
     /// Operands have the exact types of a built-in operator. Otherwise one that another user has put on the client's
     /// `search_path` would match better, and run with the client's privileges (CVE-2018-1058).
-    public static let script = """
-        SELECT 's', name, setting FROM pg_catalog.pg_settings WHERE source = 'session' \
+    private static let script = """
+        WITH listed AS (SELECT name, setting, source, context FROM pg_catalog.pg_settings) \
+        SELECT 's', name, setting FROM listed WHERE source = 'session' \
         AND name NOT IN ('transaction_deferrable', 'transaction_isolation', 'transaction_read_only') \
         AND context IN ('user', 'superuser') \
         UNION ALL SELECT 's', 'role', pg_catalog.current_setting('role') \
@@ -26,24 +27,22 @@ public enum Audit {
         AND refobjid = pg_catalog.pg_my_temp_schema())
         """
 
-    /// `script`, asking also for parameters that no catalog lists.
-    public static func script(customNames: some Collection<String>) -> String {
-        customNames.sorted().reduce(script) { text, name in
-            let literal = SQLText.literal(name)
-            return text + " UNION ALL SELECT 's', \(literal), pg_catalog.current_setting(\(literal), true)"
-                + " WHERE pg_catalog.current_setting(\(literal), true) IS NOT NULL"
-        }
-    }
+    /// Yields a row if the user logs in with a role, so that having none is a change. Must come last.
+    private static let defaultRole = """
+        ; SET LOCAL role TO DEFAULT; SELECT 'd', 'role', NULL WHERE pg_catalog.current_setting('role') <> 'none'
+        """
 
-    /// An addition to `script` for names that may never have been set. It skips listed parameters, which `script`
-    /// covers: their defaults could not always be replayed.
-    public static func addition(guessedNames: some Collection<String>) -> String {
-        guard !guessedNames.isEmpty else { return "" }
-        let names = guessedNames.sorted().map { "(\(SQLText.literal($0)))" }.joined(separator: ", ")
-        return """
-             UNION ALL SELECT 's', name, pg_catalog.current_setting(name, true) FROM (VALUES \(names)) AS guessed (name) \
-            WHERE name NOT IN (SELECT pg_catalog.lower(name) FROM pg_catalog.pg_settings) \
-            AND pg_catalog.current_setting(name, true) IS NOT NULL
+    /// The query, which also asks for parameters that no catalog lists.
+    ///
+    /// - Parameter customNames: names that may have been set. A listed one counts only if it was, because its default
+    ///   could not always be replayed.
+    public static func script(customNames: some Collection<String>) -> String {
+        guard !customNames.isEmpty else { return script + defaultRole }
+        let names = customNames.sorted().map { "(\(SQLText.literal($0)))" }.joined(separator: ", ")
+        return script + """
+             UNION ALL SELECT 's', name, pg_catalog.current_setting(name, true) \
+            FROM (VALUES \(names)) AS custom (name) WHERE name NOT IN (SELECT pg_catalog.lower(name) FROM listed) \
+            AND pg_catalog.current_setting(name, true) IS NOT NULL\(defaultRole)
             """
     }
 
@@ -66,6 +65,7 @@ public enum Audit {
                 continue
             }
             switch name {
+            case "role": finding.settings[name] = finding.settings[name] ?? "none"
             case "a": finding.pins.insert(.advisoryLock)
             case "l": finding.pins.insert(.listen)
             case "c": finding.pins.insert(.holdCursor)

@@ -42,6 +42,8 @@ public final class PostgresBackendSession {
     /// A client ran RESET, so parameters may have the server's defaults instead of the values set by the pool's initial
     /// query.
     public internal(set) var isInitialQueryUndone = false
+    /// What an audit found right after the initial query. Every backend of the pool starts with these values.
+    private(set) var initialValues: [String: String] = [:]
 
     /// The reader's replay position when it was last queried, as a byte offset in the writer's log.
     var replayed: UInt64 = 0
@@ -76,6 +78,8 @@ public final class PostgresBackendSession {
 
     private var carry = RelayCarry()
     private var internalFinished = false
+    /// The last answer was ReadyForQuery, and `receive` has yet to say so. Half a notification may have followed it.
+    private var sawReady = false
 
     public init(reported: [String: String], processID: UInt32, secret: [UInt8]) {
         self.reported = reported
@@ -182,6 +186,20 @@ public final class PostgresBackendSession {
         return bytes
     }
 
+    /// Begins the pool's initial query and, the first time, an audit of what it has set.
+    public func beginInitialQuery(_ text: String) -> ByteBuffer {
+        var bytes = beginStatement(text, capturing: false)
+        guard initialValues.isEmpty else { return bytes }
+        var names: [String] = []
+        if case .statements(let effects) = PostgresClassifier().classify(text) {
+            names = effects.flatMap(\.customNames)
+            for case .set(let name, _) in effects.map(\.kind) where name.contains(".") { names.append(name) }
+        }
+        bytes.writeImmutableBuffer(beginStatement(Audit.script(customNames: names)))
+        queue.last?.detail?.isInitialAudit = true
+        return bytes
+    }
+
     /// Unlinks the client, which leaves the connection under `settings`.
     public func detach(settings: SessionSettings) {
         client = nil
@@ -209,7 +227,6 @@ public final class PostgresBackendSession {
     ) throws(PostgresWireError) -> RelayOutcome {
         var (input, index, run) = carry.take(bytes)
         let end = input.writerIndex
-        var sawReady = false
         while index < end {
             guard let header = try input.postgresHeader(at: index) else { break }
             let limit = index + header.total
@@ -229,7 +246,7 @@ public final class PostgresBackendSession {
                 break
             }
             let before = queue.count
-            let forwarded = try accept(header, input, index, limit, end, &out, &run)
+            let forwarded = try accept(header, input, index, limit, &out, &run)
             if header.kind == BackendMessage.ready {
                 sawReady = true
             } else if queue.count != before {
@@ -252,11 +269,9 @@ public final class PostgresBackendSession {
             }
         }
         carry.keep(input, from: index, run: run, &out)
-        if internalFinished, isQuiet {
-            internalFinished = false
-            return .internalDone
-        }
-        return sawReady && isQuiet ? .ready : .moved
+        guard isQuiet else { return .moved }
+        defer { (internalFinished, sawReady) = (false, false) }
+        return internalFinished ? .internalDone : sawReady ? .ready : .moved
     }
 
     /// Messages that end a request or must be parsed are buffered until complete.
@@ -280,8 +295,8 @@ public final class PostgresBackendSession {
 
     /// Accounts for one message; says whether the client gets it.
     private func accept(
-        _ header: MessageHeader, _ input: ByteBuffer, _ index: Int, _ limit: Int, _ end: Int,
-        _ out: inout RelayOutput, _ run: inout Int
+        _ header: MessageHeader, _ input: ByteBuffer, _ index: Int, _ limit: Int, _ out: inout RelayOutput,
+        _ run: inout Int
     ) throws(PostgresWireError) -> Bool {
         let front = queue.first
         let forwarded = !(front?.swallowed ?? (client == nil))
@@ -302,7 +317,7 @@ public final class PostgresBackendSession {
             front.detail?.described?.parameterTypes = input.getSlice(at: index + 5, length: header.total - 5)
             return forwarded
         case BackendMessage.commandComplete, BackendMessage.emptyQuery, BackendMessage.portalSuspended:
-            return commandComplete(header, input, index, limit)
+            return commandComplete(header, input, index)
         case BackendMessage.dataRow:
             guard let front else { throw .unexpected(kind: header.kind) }
             if let detail = front.detail, detail.rows != nil, let row = input.postgresTextRow(at: index, limit: limit) {
@@ -340,7 +355,7 @@ public final class PostgresBackendSession {
         return !front.swallowed
     }
 
-    private func commandComplete(_ header: MessageHeader, _ input: ByteBuffer, _ index: Int, _ limit: Int) -> Bool {
+    private func commandComplete(_ header: MessageHeader, _ input: ByteBuffer, _ index: Int) -> Bool {
         guard let front = queue.first else { return client != nil }
         // A statement whose portal is suspended has also run. This is how asyncpg fetches a single row.
         if let detail = front.detail, detail.completed < detail.effects.count, header.kind != BackendMessage.emptyQuery
@@ -350,6 +365,12 @@ public final class PostgresBackendSession {
             // COMMIT of a failed transaction answers ROLLBACK.
             let rolledBack = input.getInteger(at: index + 5, as: UInt8.self) == UInt8(ascii: "R")
             client?.completed(effect, rolledBack: rolledBack, on: self)
+        }
+        if front.isUnread, let tag = input.getString(at: index + 5, length: max(0, header.total - 6)),
+            tag == "PREPARE" || tag == "LOAD"
+        {
+            hasProcessState = true
+            client?.pin(.processState, by: "\(tag) in a long query")
         }
         if front.kind == .execute {
             queue.removeFirst()
@@ -379,7 +400,11 @@ public final class PostgresBackendSession {
             // A replayed PREPARE belongs to the client's request, and nothing waits for its end.
             if let detail = front.detail, detail.statement == nil {
                 internalRows = detail.rows ?? []
-                if !detail.error { internalError = nil }
+                if detail.isInitialAudit {
+                    initialValues = Audit.read(internalRows).settings
+                } else if !detail.error {
+                    internalError = nil
+                }
                 internalFinished = true
             }
             return false
@@ -403,7 +428,8 @@ public final class PostgresBackendSession {
         if front.swallowed, front.kind == .query {
             if error.code != "42P05", let statement = front.detail?.statement { forget(statement) }
             front.detail?.error = true
-            internalError = error
+            // The initial query has not failed just because its audit has.
+            if front.detail?.isInitialAudit != true { internalError = error }
             return false
         }
         let isRefusal = error.code == "26000" && front.detail?.isRefusal == true

@@ -198,6 +198,8 @@ public struct PostgresClassifier {
                 effect.needsAudit = true
             } else if !scanner.begins(word, "pg_advisory_xact") && !scanner.begins(word, "pg_try_advisory_xact") {
                 effect.pins.insert(.advisoryLock)
+                // A client that did not get the lock will not release it either.
+                if scanner.begins(word, "pg_try_") { effect.needsAudit = true }
             }
         default: break
         }
@@ -225,6 +227,7 @@ public struct PostgresClassifier {
         if name == "characteristics" { return finish(&scanner, .plain, needsAudit: true) }
         if Self.isTransient(name) { return finish(&scanner, .plain) }
         if name == "authorization" {
+            if Self.skip("default", &scanner) { return finish(&scanner, .reset(name: "session_authorization")) }
             return assignment(&scanner, from: start, name: "session_authorization", prefix: "SESSION ")
         }
         token = scanner.next()
@@ -389,7 +392,7 @@ public struct PostgresClassifier {
         var effect = StatementEffect(.plain, needsAudit: true)
         effect.changesSchema = true
         var (words, depth) = (0, 0)
-        var isTable = false
+        var (isTable, isInModifiers) = (false, true)
         let isDatabase = Self.skip("database", &scanner)
         if isDatabase { effect.vacates = "template1" }
         while true {
@@ -402,12 +405,13 @@ public struct PostgresClassifier {
             words += 1
             let word = scanner.tokenStart..<scanner.index
             // The longest prefix before the schema name is CREATE UNLOGGED TABLE IF NOT EXISTS.
-            if words <= 4 && (scanner.spells(word, "temp") || scanner.spells(word, "temporary"))
+            if isInModifiers && (scanner.spells(word, "temp") || scanner.spells(word, "temporary"))
                 || words <= 6 && scanner.spells(word, "pg_temp")
             {
                 effect.pins.insert(.temporaryObject)
                 effect.needsAudit = false
             }
+            isInModifiers = isInModifiers && ["or", "replace", "global", "local"].contains { scanner.spells(word, $0) }
             // ON COMMIT DROP: gone with the transaction.
             if scanner.spells(word, "commit"), Self.skip("drop", &scanner) { effect.pins = [] }
             // A function's body may be several statements only inside quotes or BEGIN ATOMIC.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import ClientText
+public import ClientText
 public import NIOCore
 public import PostgresWire
 
@@ -224,7 +224,7 @@ public struct PostgresClientLogin {
                 throw .malformed(kind: FrontendMessage.password)
             }
             let expected = PasswordDigests.md5(stored: stored, salt: salt)
-            return checked(PasswordDigests.equal(Array(text.utf8), Array(expected.utf8)))
+            return checked(text.utf8.equalsInConstantTime(expected.utf8))
         case .cleartext(let check):
             guard let (text, _) = buffer.postgresString(at: start, limit: limit) else {
                 throw .malformed(kind: FrontendMessage.password)

@@ -35,7 +35,7 @@ extension PostgresClientSession {
             noteCustomNames(settings.values.keys)
             noteCustomNames((committed.assignments + uncommitted.assignments).map(\.name))
         case .set(let name, let assignment):
-            if assignment.isLossy || SessionSettings.isPrivileged(name) && hasRole {
+            if assignment.isLossy || isBeyondUser(name) {
                 pin(.processState, by: "SET \(name)")
             }
             // The text would be replayed under the previous client's encoding and standard_conforming_strings.
@@ -70,7 +70,11 @@ extension PostgresClientSession {
         }
     }
 
-    /// Whether the session has taken a role, which may allow settings that its user could neither replay nor undo.
+    /// Whether a role or a function may have allowed a setting that the user could neither replay nor undo.
+    func isBeyondUser(_ name: String) -> Bool {
+        SessionSettings.isPrivileged(name) && (defaults["is_superuser"] == "off" || hasRole)
+    }
+
     private var hasRole: Bool {
         settings.values["role"] != nil
             || (committed.assignments + uncommitted.assignments).contains { $0.name == "role" }
@@ -116,7 +120,10 @@ extension PostgresClientSession {
 
     /// Undoes the bookkeeping of a request that was not carried out.
     func failed(_ detail: ExpectationDetail) {
-        if let name = detail.clientName { statements.remove(name) }
+        if let name = detail.clientName {
+            statements.remove(name)
+            if name == unnamedPreparation { unnamedPreparation = nil }
+        }
         // A lock acquired before the statement failed stays held, and a procedure's committed changes persist.
         if let effect = detail.effects.dropFirst(detail.completed).first, effect.needsAudit || !effect.pins.isEmpty {
             needsAudit = true
@@ -156,10 +163,16 @@ extension PostgresClientSession {
             values = base.values.merging(kept) { $1 }
             lost = Set(base.values.keys).subtracting(kept.keys)
         }
-        for (name, assignment) in committed.assignments {
-            if name == "session_authorization" { values["role"] = nil }
+        func assign(_ name: String, _ assignment: SessionSettings.Assignment?) {
             values[name] = assignment ?? base.values[name]
             if assignment == nil, base.values[name] != nil { lost.insert(name) } else { lost.remove(name) }
+        }
+        for (name, assignment) in committed.assignments {
+            assign(name, assignment)
+            guard name == "session_authorization" else { continue }
+            // Resetting the session user resets the role. Setting it leaves no role.
+            assign("role", nil)
+            if assignment != nil { values["role"] = nil }
         }
         for (name, value) in backend.reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
@@ -209,43 +222,5 @@ extension PostgresClientSession {
             out.write { $0.writePostgresParameterStatus(name, value) }
         }
         reported = backend.reported
-    }
-
-    func auditScript() -> String {
-        let names = customNames.union(settings.values.keys.filter { $0.contains(".") })
-        return Audit.script(customNames: names) + Audit.addition(guessedNames: guessedNames)
-    }
-
-    func finishAudit(_ backend: PostgresBackendSession) {
-        if let error = backend.internalError {
-            pin(.unknownState, by: "audit: \(error.message)")
-            // Retry at the end of the next transaction.
-            needsAudit = true
-            return
-        }
-        isChangingParsing = false
-        guessedNames = []
-        let finding = Audit.read(backend.internalRows)
-        var values: [String: SessionSettings.Assignment] = [:]
-        let isUTF8 = backend.reported["client_encoding"] == "UTF8"
-        for (name, value) in finding.settings {
-            values[name] = .value(value)
-            if value.isLossy || (!value.isASCII && !isUTF8) { pin(.processState, by: "SET \(name)") }
-        }
-        if let authorization = settings.values["session_authorization"] {
-            values["session_authorization"] = authorization
-        }
-        let known = backend.settings.values
-        backend.settings = SessionSettings(values)
-        // Startup parameters that the server no longer has were reset. A reset leaves a dotted parameter empty.
-        for (name, value) in base.values {
-            let isEmptied = known[name] == nil && values[name] == .value("")
-            if values[name] == nil || isEmptied { values[name] = value }
-        }
-        let wanted = SessionSettings(values)
-        if wanted != settings { settings = wanted }
-        pins.subtract(Audit.visiblePins)
-        pins.formUnion(finding.pins)
-        if pins.isEmpty { pinnedBy = "" }
     }
 }

@@ -155,9 +155,11 @@ extension PostgresClientSession {
         if name.isEmpty { unnamedParse = nil } else { statements.remove(name) }
     }
 
-    /// Clears the pin of a large unnamed statement when the server replaces or drops that statement.
+    /// The server replaces or drops the unnamed statement. This ends the pin of a large one.
     @inline(__always)
     func replaceUnnamed() {
+        // A PREPARE that was parsed, but never executed.
+        if let name = unnamedPreparation.take() { statements.remove(name) }
         guard pins.contains(.largeUnnamed) else { return }
         pins.remove(.largeUnnamed)
         if pins.isEmpty { pinnedBy = "" }

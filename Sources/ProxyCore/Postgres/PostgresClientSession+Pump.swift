@@ -66,6 +66,8 @@ extension PostgresClientSession {
         pending = turn.index < turn.end ? input.getSlice(at: turn.index, length: turn.end - turn.index) : nil
         toBackend = turn.out
         backend.settle(&toClient)
+        // A read that starts over on the writer is answered from its beginning.
+        detour?.withhold(&toClient, isWhole: true)
     }
 
     /// Passes the text of a Query or Parse to `onStatement`. A very long message may not have arrived in full.
@@ -117,7 +119,7 @@ extension PostgresClientSession {
             }
             backend.expect(Expectation(.execute, detail: detail))
             turn.index = limit
-        case FrontendMessage.close: return try close(header, limit, &turn, backend)
+        case FrontendMessage.close: return try close(limit, &turn, backend)
         case FrontendMessage.sync:
             if backend.copyIn { backend.hasIgnoredSync = true } else { backend.expect(Expectation(.sync)) }
             if forgetsInBatch {
@@ -200,7 +202,9 @@ extension PostgresClientSession {
             // Too long to read: pass it on, and ask the server afterwards what it did to the session.
             needsAudit = true
             isChangingParsing = true
-            backend.expect(Expectation(.query))
+            var expectation = Expectation(.query)
+            expectation.isUnread = true
+            backend.expect(expectation)
             let start = turn.index + 5
             pass(limit, &turn)
             skim(turn, from: start)
@@ -238,7 +242,7 @@ extension PostgresClientSession {
         guard let portalEnd = turn.input.indexOfZero(from: start, limit: available),
             let nameEnd = turn.input.indexOfZero(from: portalEnd + 1, limit: available)
         else {
-            guard limit > turn.end, header.total > 0, turn.end - turn.index < 4096 else {
+            guard limit > turn.end, turn.end - turn.index < 4096 else {
                 throw .malformed(kind: header.kind)
             }
             return false
@@ -323,7 +327,12 @@ extension PostgresClientSession {
         guard case .statements(let list) = effects else { return nil }
         let detail = ExpectationDetail()
         detail.effects = list
-        if case .prepare? = list.first?.kind { detail.clientName = unnamedPreparation.take() }
+        if case .prepare? = list.first?.kind, let name = unnamedPreparation.take() {
+            detail.clientName = name
+            if let made = name.withUnsafeBytes({ statements.find($0) }) {
+                backend?.remember(made, at: registry.second())
+            }
+        }
         return detail
     }
 
@@ -362,7 +371,7 @@ extension PostgresClientSession {
     }
 
     private func close(
-        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
+        _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) throws(PostgresWireError) -> Bool {
         guard limit <= turn.end else { return false }
         guard turn.input.getInteger(at: turn.index + 5, as: UInt8.self) == UInt8(ascii: "S") else {

@@ -22,27 +22,31 @@ extension PostgresClientSession {
         func find(_ name: String) -> SharedStatement? {
             isAllDeallocated || deallocated.contains(name) ? nil : statements.find(name)
         }
+        func substitute(_ statement: SharedStatement, for name: String, at range: Range<Int>) {
+            ensure(statement, &turn, backend, inBatch: inBatch)
+            renaming.rename(name.utf8, at: range, to: statement.serverName)
+            detail.required.append(statement)
+        }
         for (offset, effect) in effects.enumerated() {
             switch effect.kind {
-            case .execute(let name, let range), .deallocate(let name, let range):
+            case .execute(let name, let range):
                 guard let known = find(name) else { continue }
                 let statement = current(known, Array(name.utf8))
-                if case .deallocate = effect.kind {
-                    deallocated.insert(name)
-                    detail.effects[offset].deallocatedID = statement.id
-                }
-                ensure(statement, &turn, backend, inBatch: inBatch)
-                renaming.rename(name.utf8, at: range, to: statement.serverName)
-                if case .execute = effect.kind, let body = statement.effects.single {
+                substitute(statement, for: name, at: range)
+                if let body = statement.effects.single {
                     detail.effects[offset].include(body)
                     if body.changesParsing { isChangingParsing = true }
                 }
+            case .deallocate(let name, let range):
+                guard let known = find(name) else { continue }
+                let statement = placeholder(for: known, backend)
+                substitute(statement, for: name, at: range)
+                deallocated.insert(name)
+                detail.effects[offset].deallocatedID = statement.id
             case .prepare(let name, let range):
                 if let known = find(name) {
                     // The server will refuse the duplicate.
-                    let statement = current(known, Array(name.utf8))
-                    ensure(statement, &turn, backend, inBatch: inBatch)
-                    renaming.rename(name.utf8, at: range, to: statement.serverName)
+                    substitute(placeholder(for: known, backend), for: name, at: range)
                     continue
                 }
                 guard effects.count == 1, !pins.contains(.processState) else {
@@ -87,6 +91,12 @@ extension PostgresClientSession {
         return other
     }
 
+    /// For a request that needs only a name that exists: `statement` if the backend has it, otherwise an empty one.
+    /// Parsing the real text again could fail the client's transaction, for example after a DROP TABLE.
+    private func placeholder(for statement: SharedStatement, _ backend: PostgresBackendSession) -> SharedStatement {
+        backend.has(statement) ? statement : registry.emptyStatement()
+    }
+
     /// Prepares `statement` on the backend if it lacks it, ahead of what comes next.
     ///
     /// - Parameter second: a copy from before it is replaced; only inside a batch
@@ -104,7 +114,7 @@ extension PostgresClientSession {
         detail.statement = statement
         turn.out.write {
             if inBatch { backend.makeRoomForPreparation(&$0) }
-            statement.writePreparation(to: &$0)
+            statement.writePreparation(to: &$0, inBatch: inBatch)
         }
         switch statement.origin {
         case .parse:
@@ -114,7 +124,11 @@ extension PostgresClientSession {
                 backend.expect(Expectation(.sync, swallowed: true))
             }
         case .sql:
-            backend.expect(Expectation(.query, swallowed: true, detail: detail))
+            if inBatch {
+                backend.expect(Expectation(.parse, swallowed: true))
+                backend.expect(Expectation(.bind, swallowed: true))
+            }
+            backend.expect(Expectation(inBatch ? .execute : .query, swallowed: true, detail: detail))
             backend.unnamedSerial = nil
         }
         backend.remember(statement, at: registry.second())
@@ -144,7 +158,7 @@ extension PostgresClientSession {
             let name = turn.input.getBytes(at: start, length: nameEnd - start)
         else { throw .malformed(kind: header.kind) }
         if let existing = statements.find(turn.input, from: start, to: nameEnd) {
-            refuseDuplicate(name, current(existing, name), limit, &turn, backend)
+            refuseDuplicate(name, placeholder(for: existing, backend), limit, &turn, backend)
             return true
         }
         if statements.isFull {
@@ -174,7 +188,7 @@ extension PostgresClientSession {
         }
         turn.out.write {
             backend.makeRoomForPreparation(&$0)
-            statement.writePreparation(to: &$0)
+            statement.writePreparation(to: &$0, inBatch: true)
         }
         detail.statement = statement
         backend.expect(Expectation(.parse, detail: detail))
@@ -259,10 +273,10 @@ extension PostgresClientSession {
         replaceUnnamed()
         let effects = classify(turn.input, from: textStart, to: textEnd)
         unnamedEffects = effects
-        unnamedPreparation = nil
+        unnamedRequired = []
         unnamedColumns = nil
         unnamedSerial = registry.takeUnnamedSerial()
-        // Set last, because a statement that the text names may first have to be prepared by a simple query.
+        // Set last, because a statement that the text names may first have to be prepared, which replaces it.
         defer { backend.unnamedSerial = unnamedSerial }
         if case .statements(let list) = effects {
             let detail = ExpectationDetail()
@@ -279,7 +293,10 @@ extension PostgresClientSession {
                 unnamedParse = message
                 turn.cut(to: limit)
                 turn.out.append(message)
+                unnamedRequired = detail.required
                 unnamedPreparation = detail.clientName
+                // A PREPARE takes effect when it is executed, which may be on another backend.
+                if let statement = detail.statement { backend.forget(statement) }
                 detail.effects = []
                 backend.expect(Expectation(.parse, detail: detail))
                 return
@@ -296,6 +313,7 @@ extension PostgresClientSession {
     func ensureUnnamed(_ turn: inout Turn, _ backend: PostgresBackendSession) {
         if backend.unnamedSerial == unnamedSerial { return }
         guard let message = unnamedParse else { return closeUnnamed(&turn, backend) }
+        for statement in unnamedRequired { ensure(statement, &turn, backend) }
         turn.cut(to: turn.index)
         turn.out.append(message)
         backend.expect(Expectation(.parse, swallowed: true))

@@ -96,6 +96,8 @@ public final class PostgresClientSession {
     var unnamedEffects = ScriptEffects.plain
     /// The name that the unnamed statement will PREPARE. It is already in `statements`, and goes if that fails.
     var unnamedPreparation: [UInt8]?
+    /// The statements that the unnamed statement names, as in EXECUTE.
+    var unnamedRequired: [SharedStatement] = []
     var unnamedSerial: UInt64 = 0
 
     // MARK: State that holds the backend outside a transaction
@@ -408,7 +410,7 @@ public final class PostgresClientSession {
             needsAudit = false
             hasUnreadSettings = false
             phase = .auditing
-            return .sendInternal(backend.beginStatement(auditScript()))
+            return .sendInternal(backend.beginStatement(auditScript(for: backend)))
         }
         if !needsAudit { isChangingParsing = false }
         return mark(backend)

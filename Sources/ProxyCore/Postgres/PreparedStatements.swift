@@ -52,15 +52,22 @@ public final class SharedStatement {
         }
     }
 
-    /// Writes the message that prepares it on a backend.
-    func writePreparation(to out: inout ByteBuffer) {
+    /// Writes the messages that prepare it on a backend. A SQL `PREPARE` replaces the unnamed statement.
+    ///
+    /// - Parameter inBatch: whether an extended-query batch is open, which a simple query would commit
+    func writePreparation(to out: inout ByteBuffer, inBatch: Bool) {
         switch origin {
         case .parse(let tail):
             out.writePostgresMessage(FrontendMessage.parse) {
                 $0.writePostgresString(serverName)
                 $0.writeImmutableBuffer(tail)
             }
-        case .sql(let text): out.writePostgresQuery(text)
+        case .sql(let text):
+            guard inBatch else { return out.writePostgresQuery(text) }
+            // Empty names, counts of zero and no row limit are all zero bytes.
+            out.writePostgresMessage(FrontendMessage.parse) { $0.writeBytes([0] + text + [0, 0, 0]) }
+            out.writePostgresMessage(FrontendMessage.bind) { $0.writeRepeatingByte(0, count: 8) }
+            out.writePostgresMessage(FrontendMessage.execute) { $0.writeRepeatingByte(0, count: 5) }
         }
     }
 }
@@ -144,6 +151,11 @@ public final class StatementRegistry {
     public func statement(doing effect: StatementEffect, sql makeText: (String) -> [UInt8]) -> SharedStatement {
         let id = takeID()
         return SharedStatement(id: id, origin: .sql(makeText("bp\(id)")), effects: .statements([effect]))
+    }
+
+    /// A statement without text or parameters, under a new name.
+    func emptyStatement() -> SharedStatement {
+        SharedStatement(id: takeID(), origin: .parse(ByteBuffer(repeating: 0, count: 3)), effects: .plain)
     }
 
     /// A statement that belongs to one client on one backend and is never prepared on another.

@@ -14,6 +14,15 @@ public final class SessionSettings: Sendable, Equatable {
         /// The value itself, as the server reports it, for `set_config`.
         case value(String)
 
+        static let noRole = Self.value("none")
+
+        /// For `role`: whether it is NONE, however that is spelled.
+        var isNoRole: Bool {
+            switch self {
+            case .text(let text), .value(let text): text.split { " =\t\n'\"".contains($0) }.last?.lowercased() == "none"
+            }
+        }
+
         /// Differs whenever the bytes do.
         package var key: String {
             switch self {
@@ -60,7 +69,12 @@ public final class SessionSettings: Sendable, Equatable {
     }
 
     /// Whether setting it usually takes a superuser: postgresql.org/docs/15/view-pg-settings.html, `context`.
-    static func isPrivileged(_ name: String) -> Bool { privileged.contains(where: name.hasPrefix) }
+    static func isPrivileged(_ name: String) -> Bool {
+        privileged.contains { name.hasPrefix($0) && $0.contains(".") == name.contains(".") }
+            && !unprivileged.contains(name)
+    }
+
+    private static let unprivileged = ["log_parameter_max_length_on_error", "wal_sender_timeout", "wal_skip_threshold"]
 
     private static let privileged = [
         "allow_system_table_mods", "auto_explain.", "commit_delay", "compute_query_id", "deadlock_timeout", "ignore_",
@@ -101,6 +115,10 @@ public final class SessionSettings: Sendable, Equatable {
             names.sorted { (order($0), $0) < (order($1), $1) }
         }
         if self == applied { return "" }
+        // The script's transaction begins under the previous client's default, and a reader cannot be serializable.
+        if applied.values["default_transaction_isolation"] != nil {
+            statements.append("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        }
         let gone = sorted(applied.values.keys.filter { values[$0] == nil || order($0) > 0 })
         for name in gone.reversed() {
             if name == "session_authorization" {
@@ -113,6 +131,7 @@ public final class SessionSettings: Sendable, Equatable {
             guard let wanted = values[name], wanted != applied.values[name] || order(name) > 0 else { continue }
             switch wanted {
             case .text(let text): statements.append("SET \(text)")
+            case .value("") where name.contains("."): statements += Self.emptying(name)
             case .value(let value):
                 // A style without an order, or the reverse, would keep the other half of the previous client's value.
                 if name == "datestyle", !value.contains(","), applied.values[name] != nil {
@@ -123,6 +142,20 @@ public final class SessionSettings: Sendable, Equatable {
             }
         }
         return statements.joined(separator: ";")
+    }
+
+    /// An extension's number or switch reads as empty on a backend that has not loaded the extension, and cannot be set
+    /// to that on one that has. The catalog is slow, so it is asked only if the default is not empty anyway.
+    private static func emptying(_ name: String) -> [String] {
+        let literal = SQLText.literal(name)
+        return [
+            "RESET \(SQLText.parameter(name))",
+            """
+            SELECT CASE WHEN pg_catalog.current_setting(\(literal), true) = '' THEN NULL \
+            WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE pg_catalog.lower(name) = \(literal) \
+            AND vartype <> 'string') THEN pg_catalog.set_config(\(literal), '', false) END
+            """,
+        ]
     }
 }
 

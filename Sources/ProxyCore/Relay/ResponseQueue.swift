@@ -18,6 +18,8 @@ public struct Expectation {
     public var kind: Kind
     /// An internal request: the client sees none of the response, except an error where noted.
     public var swallowed: Bool
+    /// A query that was too long to classify, so that only its command tags tell what it did.
+    var isUnread = false
     public var detail: ExpectationDetail?
 
     /// The response ends with ReadyForQuery.
@@ -47,10 +49,14 @@ public final class ExpectationDetail {
     var evicted: (id: UInt64, parsedAt: Int64)?
     /// The names that were replaced in the request.
     var renaming: StatementRenaming?
+    /// The statements that the request names, and that its backend must therefore have.
+    var required: [SharedStatement] = []
     /// For `emit`.
     var bytes: ByteBuffer?
     /// The captured rows of an internal query.
     var rows: [[String?]]?
+    /// For the audit that follows a pool's initial query.
+    var isInitialAudit = false
     var error: Bool = false
 
     init() {}

@@ -30,8 +30,8 @@ public enum Fingerprint {
     }
 
     /// The same for MySQL's dialect, where double quotes delimit strings.
-    public static func ofMySQL(_ text: UnsafeRawBufferPointer) -> String {
-        var scanner = MySQLScanner(text)
+    public static func ofMySQL(_ text: UnsafeRawBufferPointer, mode: MySQLScanner.Mode = .init()) -> String {
+        var scanner = MySQLScanner(text, mode: mode)
         var result = ""
         var previousWord = false
         while result.utf8.count < limit {

@@ -12,6 +12,8 @@ enum ReadText {
         "pg_stat_", "pg_statio_", "pg_locks", "pg_replication_", "pg_prepared_", "pg_settings", "pg_sequences",
         "last_value", "is_called",
     ]
+    /// Arguments of `current_setting` by which clients check that they have a writer.
+    private static let postgresSettings: [StaticString] = ["transaction_read_only", "in_hot_standby"]
     /// A session's last value of a sequence, without parentheses, and views of the particular server.
     private static let mysqlWords: [StaticString] = [
         "previous", "currval", "performance_schema", "processlist", "global_status", "innodb_trx", "innodb_locks",
@@ -36,7 +38,9 @@ enum ReadText {
                 let name = token == .word ? range : range.dropFirst().dropLast()
                 if postgresPrefixes.contains(where: { scanner.begins(name, $0) }) { return false }
                 calls.note(name: range)
-            case .string, .number: calls.noteValue()
+            case .string, .number:
+                if postgresSettings.contains(where: { scanner.begins(range.dropFirst(), $0) }) { return false }
+                calls.noteValue()
             }
         }
     }
@@ -58,7 +62,9 @@ enum ReadText {
                 if spells(scanner, scanner.token, writingWords) || spells(scanner, name, mysqlWords) { return false }
                 calls.note(name: scanner.token)
             case .systemVariable, .assign: return false
-            case .string, .number, .userVariable: calls.noteValue()
+            // A function's name may begin with a digit.
+            case .number: calls.note(name: scanner.token)
+            case .string, .userVariable: calls.noteValue()
             }
         }
     }

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package import PostgresWire
+package import ClientText
 internal import ProxyCore
-
-/// A password supplied by a client; prints redacted.
-package typealias Password = PostgresWire.Secret
 
 /// A simple bind, the one request of LDAP that an engine makes to have a password checked, and the answer to it.
 ///
@@ -30,7 +27,7 @@ package struct LDAPBind: Sendable, Equatable {
     /// The message id as the client encoded it, echoed in the response.
     private let number: [UInt8]
     package let name: String
-    package let password: Password
+    package let password: Secret
 
     /// Parses the bytes received so far; nil if the message is incomplete.
     package init?(_ bytes: [UInt8]) throws(Malformed) {
@@ -46,7 +43,7 @@ package struct LDAPBind: Sendable, Equatable {
             throw Malformed()
         }
         self.name = name
-        self.password = Password(password)
+        self.password = Secret(password)
     }
 
     /// `success` or `invalidCredentials`, and no reason.

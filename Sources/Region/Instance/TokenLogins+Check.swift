@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+package import ClientText
 package import Engines
-internal import PostgresWire
 internal import ProxyCore
 
 extension TokenLogins {
     /// Why a password is rejected, for the log; nil if it is a valid token.
     ///
     /// - Parameter now: seconds since 1970
-    package func refusal(of user: String, _ password: Password, now: Int64) -> String? {
+    package func refusal(of user: String, _ password: Secret, now: Int64) -> String? {
         do throws(IAMToken.Refusal) {
             let token = try IAMToken(parsing: password.reveal())
             try token.check(user: user, region: region, hosts: Set(hosts), now: now)
             guard let key = keys.first(where: { $0.id == token.lastingKeyID }) else { throw .unknownKey }
-            try token.check(signedWith: Password(key.secret))
+            try token.check(signedWith: Secret(key.secret))
             return allows(key, user) ? nil : "no policy allows its key rds-db:connect for \(resource)/\(user)"
         } catch {
             switch error {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis  // The compiler may resolve `MSG_NOSIGNAL` from this module.
+package import ClientText
 internal import Engines
 internal import Foundation
 internal import Glibc
@@ -33,7 +34,7 @@ package final class TokenResponder: Sendable {
     /// Serves binds until `stop`.
     ///
     /// - Parameter admits: whether the password is valid for the user; called by several threads
-    package func start(_ admits: @escaping @Sendable (_ user: String, _ password: Password) -> Bool) {
+    package func start(_ admits: @escaping @Sendable (_ user: String, _ password: Secret) -> Bool) {
         startThread("accept") { [self] in
             while let client = LineSocket.accept(descriptor) {
                 while clients.load(ordering: .relaxed) >= Self.clientsMax { usleep(Self.backlogMicroseconds) }
@@ -62,7 +63,7 @@ package final class TokenResponder: Sendable {
         var chunk = [UInt8](repeating: 0, count: 4096)
         var look = pollfd(fd: client, events: Int16(POLLIN), revents: 0)
         while true {
-            let left = Int32((end - .now) / .milliseconds(1))
+            let left = Int32((end - .now).inMilliseconds)
             guard left > 0, poll(&look, 1, left) > 0 else { return nil }
             let count = recv(client, &chunk, chunk.count, 0)
             guard count > 0 else { return nil }
