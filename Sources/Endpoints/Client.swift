@@ -7,10 +7,10 @@ internal import NetworkModel
 
 /// A client connection being routed from an endpoint to an engine.
 ///
-/// The endpoint holds the connection but never reads from it. Once an engine has taken it, client and engine
-/// communicate directly, and the endpoint only keeps a descriptor to shut it down if the topology changes. An engine on
-/// another machine cannot take the connection, so its traffic is relayed (`Relay`). While no instance is available the
-/// client waits, for at most `EndpointService.holdSeconds`, which lets it ride out a failover.
+/// The endpoint holds the connection but reads nothing from it except a `CancelRequest`. Once an engine has taken it,
+/// client and engine communicate directly, and the endpoint only keeps a descriptor to shut it down if the topology
+/// changes. An engine on another machine cannot take the connection, so its traffic is relayed (`Relay`). While no
+/// instance is available the client waits, for at most `EndpointService.holdSeconds`, and so rides out a failover.
 final class Client {
     private static let retryPause = TimeAmount.milliseconds(25)
     /// A local connection succeeds immediately or never. Detecting a frozen instance is the supervisor's job.
@@ -44,7 +44,10 @@ final class Client {
     }
 
     func findInstance() {
-        guard !hasLeft else { return end() }
+        // The sender of a cancel request need not wait.
+        let isGone = hasLeft
+        if let request = CancelRequest(from: connection) { return forward(request) }
+        guard !isGone else { return end() }
         guard let lease = service.state.lease(at: endpoint, except: failed) else { return wait() }
         guard let mailbox = lease.instance.mailbox else { return relay(lease) }
         let bound = NIOLoopBound((self, Knock()), eventLoop: eventLoop)
@@ -87,6 +90,12 @@ final class Client {
             let (client, knock) = bound.value
             client.part(lease, isRefused: !knock.isTaken)
         }
+    }
+
+    private func forward(_ request: CancelRequest) {
+        let bound = NIOLoopBound(self, eventLoop: eventLoop)
+        request.send(to: service.state.topology.targets(of: endpoint) { _ in 0 }, on: eventLoop)
+            .whenComplete { _ in bound.value.end() }
     }
 
     // MARK: - Another machine

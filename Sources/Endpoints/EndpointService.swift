@@ -2,6 +2,7 @@
 
 internal import Accepting
 internal import Foundation
+internal import Glibc
 package import Logging
 internal import NIOCore
 internal import NIOPosix
@@ -153,9 +154,12 @@ package final class EndpointService: Sendable {
 
     private func bind(_ place: Place) async throws -> any Channel {
         let id = place.endpoint
+        // A client that sends nothing is accepted after this many seconds (tcp(7)).
+        let deferral = state.topology.awaitsFirstMessage(at: id) ? 1 : 0
         return try await ServerBootstrap(group: group)
             .serverChannelOption(.backlog, value: 1024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelOption(.tcpOption(.init(rawValue: TCP_DEFER_ACCEPT)), value: deferral)
             .serverChannelInitializer { AcceptPause.install(in: $0) }
             .childChannelOption(.autoRead, value: false)
             .childChannelInitializer { [self] channel in

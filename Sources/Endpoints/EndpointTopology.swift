@@ -78,8 +78,14 @@ package struct EndpointTopology: Codable, Sendable, Equatable {
         package var instances: [Instance]
         /// Whether a reader is about to be available, so that its clients should not go to the writer. Nil means false.
         package var awaitsReader: Bool?
+        /// Whether its clients send the first message, as PostgreSQL's do. Nil means false.
+        package var clientsSpeakFirst: Bool?
 
-        package init(id: String, endpoints: [Endpoint], instances: [Instance], awaitsReader: Bool? = nil) {
+        package init(
+            id: String, endpoints: [Endpoint], instances: [Instance], awaitsReader: Bool? = nil,
+            clientsSpeakFirst: Bool? = nil
+        ) {
+            self.clientsSpeakFirst = clientsSpeakFirst
             self.id = id
             self.endpoints = endpoints
             self.instances = instances
@@ -159,6 +165,12 @@ extension EndpointTopology {
             if let endpoint = cluster.endpoints.first(where: { $0.id == id }) { return (endpoint, cluster) }
         }
         return nil
+    }
+
+    /// Whether a client's first message decides where it goes: a `CancelRequest` must not be balanced.
+    func awaitsFirstMessage(at id: String) -> Bool {
+        guard let (endpoint, cluster) = endpoint(id) else { return false }
+        return cluster.clientsSpeakFirst == true && endpoint.kind != .writer && endpoint.kind != .customWriter
     }
 
     func instance(_ id: String) -> Instance? {

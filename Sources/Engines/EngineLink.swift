@@ -62,9 +62,7 @@ package protocol EngineLink: AnyObject {
     /// Writer: writes out what a shutdown would have to, while clients are served. May take seconds.
     func settle() throws
     /// Writer: ends replication from another region, if there is any. Waits for a second at most.
-    ///
-    /// - Parameter isDetached: as in `ReplicationSettings`
-    func lead(isDetached: Bool) throws -> Promotion
+    func lead(_ replication: ReplicationSettings) throws -> Promotion
     /// Reader: replicates from the source that the settings name, starting at the position of its files. Called once
     /// the engine accepts connections and whenever the source has changed; idempotent.
     func follow(_ replication: ReplicationSettings) throws

@@ -17,9 +17,9 @@ package struct GlobalPart: Codable, Hashable, Sendable {
     package var lossTerm: Int
     /// The global cluster's id. Nil if the cluster has left it, or if written by an older version.
     package var globalCluster: String?
-    /// True if it stopped being a secondary by leaving. Unlike the target of a failover, it has then not replaced the
-    /// cluster that it is a copy of. See `noteDetachment`.
-    package private(set) var isDetached: Bool?
+    /// The global cluster that it last left while another member was the primary. Unlike the target of a failover, it
+    /// has not replaced the cluster that it is a copy of. See `noteDetachment`.
+    package private(set) var detachedFrom: String?
 
     package init(isPrimary: Bool, source: GlobalSource? = nil, followers: [String] = [], lossTerm: Int = 0) {
         self.isPrimary = isPrimary
@@ -28,12 +28,17 @@ package struct GlobalPart: Codable, Hashable, Sendable {
         self.lossTerm = lossTerm
     }
 
-    /// Derives `isDetached` from the cluster's previous role. It lasts until the cluster is next demoted, because the
+    /// Derives `detachedFrom` from the cluster's previous role. It lasts until the cluster is next demoted, because the
     /// engine may not have acted on it yet.
     package mutating func noteDetachment(after old: GlobalPart?) {
         guard isPrimary, let old else { return }
-        let hasLeft = globalCluster == nil || old.globalCluster.map { $0 != globalCluster } == true
-        isDetached = old.isPrimary ? old.isDetached : hasLeft ? true : nil
+        // A primary that was unreachable may learn of a failover only together with its removal.
+        let wasPrimary = old.isPrimary && [0, old.lossTerm].contains(lossTerm)
+        if let left = old.globalCluster, left != globalCluster, !wasPrimary {
+            detachedFrom = left
+        } else if old.isPrimary {
+            detachedFrom = old.detachedFrom
+        }
     }
 
     /// Whether another region depends on receiving every write made here.

@@ -18,8 +18,9 @@ package struct ReplicationSettings: Codable, Hashable, Sendable {
     /// For the instance that owns the volume in a global cluster: whether it accepts writes. If not, its source is in
     /// another region. Nil if the cluster was never part of a global cluster.
     package var isPrimary: Bool?
-    /// For the same instance: `GlobalPart.isDetached`.
-    package var isDetached: Bool?
+    /// For the same instance, as in `GlobalPart`.
+    package var globalCluster: String?
+    package var detachedFrom: String?
     /// Ranges of addresses from which other regions replicate.
     package var remotes: [String]?
 

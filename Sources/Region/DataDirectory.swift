@@ -179,7 +179,7 @@ package struct DataDirectory: Sendable {
     }
 
     /// Root would follow the links in another account's region, and leave files that the account cannot use.
-    private func checkOwner() throws {
+    package func checkOwner() throws {
         let marker = try? FileManager.default.attributesOfItem(atPath: "\(path)/format")
         guard let id = marker?[.ownerAccountID] as? UInt, id != geteuid(), id != 0 else { return }
         let owner = marker?[.ownerAccountName] as? String ?? "user \(id)"

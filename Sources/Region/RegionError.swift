@@ -25,6 +25,10 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
             remedy: "try again when `borealis status` shows four nodes working")
     }
 
+    static func noCluster(_ id: String) -> RegionError {
+        RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
+    }
+
     static func noInstance(in cluster: String) -> RegionError {
         RegionError("\(cluster) has no instance", remedy: firstInstanceRemedy(cluster))
     }

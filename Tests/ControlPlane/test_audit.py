@@ -176,6 +176,9 @@ def test_the_command(api, trail, tmp_path):
     result = subprocess.run(
         [BOREALIS, "audit", "verify", "--data", str(tmp_path)], capture_output=True, text=True, timeout=60)
     assert result.returncode != 0 and "the trail was changed" in result.stderr, result
+    result = subprocess.run(
+        [BOREALIS, "audit", "verify", "--data", str(tmp_path / "typo")], capture_output=True, text=True, timeout=60)
+    assert result.returncode != 0 and "there is no region" in result.stderr, result
 
 
 def test_monitoring_shows_whether_the_trail_is_written(api):

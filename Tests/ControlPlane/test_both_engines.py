@@ -182,6 +182,8 @@ def test_a_reader_is_renamed(api, trio):
     assert other in trio.members and trio.ask(host, "SELECT 1") == 1
     assert f"{reader}/{other} " in api.region.command("status").stdout
     assert f"{reader}: " in api.region.command("top", "--instance", other, "--seconds", 1).stdout
+    elsewhere = api.region.command("top", "--instance", other, "--cluster", "demo", check=False)
+    assert f"no instance {other} is running in demo" in elsewhere.stderr
     taken = api.region.command("instance", "add", other, "--cluster", trio.name, check=False)
     assert f"{other} is the name of {reader}" in taken.stderr
 

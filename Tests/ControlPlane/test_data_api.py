@@ -157,6 +157,22 @@ def test_maria_generated_ids(maria_data):
     maria_data.run("DROP TABLE numbered")
 
 
+def test_maria_bits_in_expressions(maria_data):
+    maria_data.run("CREATE TABLE flags (off BIT(1), up BIT(1))")
+    maria_data.run("INSERT INTO flags VALUES (0, 1)")
+    assert maria_data.rows("SELECT MAX(off), MAX(up), (SELECT off FROM flags) FROM flags") == [[False, True, False]]
+
+
+def test_statements_that_mysql_answers_differently_when_prepared(maria_data):
+    maria_data.run("CREATE PROCEDURE twice(INOUT n INT) SET n = 2 * n")
+    inside = {"transactionId": maria_data.client.begin_transaction(**maria_data.names)["transactionId"]}
+    maria_data.run("SAVEPOINT s", **inside)
+    assert maria_data.rows("CALL twice(:n)", {"n": 4}, **inside) == [[8]]
+    maria_data.run("ROLLBACK TO s", **inside)
+    assert maria_data.rows("CHECK TABLE mysql.db", **inside)[0][:2] == ["mysql.db", "check"]
+    maria_data.client.rollback_transaction(**maria_data.names, **inside)
+
+
 def test_nulls_count_toward_the_size_of_a_maria_result(maria_data):
     maria_data.refused("UnsupportedResultException", f"SELECT {', '.join(['NULL'] * 1000)} FROM mysql.seq_1_to_1000")
 

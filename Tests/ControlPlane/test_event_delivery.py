@@ -202,6 +202,8 @@ def test_https(api, topic, subscription, group, tmp_path):
         change(api, group, 5200)
         until("certificate verification fails", lambda: "CERTIFICATE_VERIFY_FAILED" in log(api), 30)
         assert receiver.received == []
+        typo = api.region.command("topic", "set", topic, receiver.address, "--ca", key, check=False)
+        assert "cannot read certificates" in typo.stderr
         api.region.command("topic", "set", topic, receiver.address, "--ca", authority.file)
         until("the message arrives", lambda: values(receiver) == ["5200"], 60)
 

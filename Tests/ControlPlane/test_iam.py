@@ -121,6 +121,11 @@ def test_a_user_with_an_access_key(api, iam):
     name = api.name("tf")
     assert iam.create_user(UserName=name, Path="/team/", Tags=TAGS)["User"]["Arn"] == f"{ACCOUNT}:user/team/{name}"
     refused(iam.create_user, "EntityAlreadyExists", UserName=name)
+    twins = [{"Key": "Role", "Value": "dev"}, {"Key": "role", "Value": "admin"}]
+    refused(iam.tag_user, "InvalidInput", UserName=name, Tags=twins)
+    iam.tag_user(UserName=name, Tags=twins[:1])
+    iam.untag_user(UserName=name, TagKeys=["ROLE"])
+    assert iam.list_user_tags(UserName=name)["Tags"] == TAGS
     key = iam.create_access_key(UserName=name)["AccessKey"]
     rds, own = client(api, "rds", key), client(api, "iam", key)
     assert client(api, "sts", key).get_caller_identity()["Arn"] == f"{ACCOUNT}:user/team/{name}"

@@ -152,7 +152,8 @@ def test_a_log_group_and_invalid_requests(api, logs):
     refused(logs.create_log_group, "ResourceAlreadyExistsException", **name)
     refused(logs.create_log_group, "InvalidParameterException", logGroupName="a b")
     refused(logs.put_retention_policy, "InvalidParameterException", **name, retentionInDays=2)
-    refused(logs.associate_kms_key, "InvalidParameterException", **name, kmsKeyId="alias/nobody")
+    for key in "alias/nobody", "alias/aws/rds":
+        refused(logs.associate_kms_key, "InvalidParameterException", **name, kmsKeyId=key)
     refused(logs.filter_log_events, "InvalidParameterException", **name, filterPattern="{ $.a = 1 }")
     refused(logs.filter_log_events, "InvalidParameterException", **name, nextToken="x")
     assert logs.filter_log_events(**name, nextToken=f"{2**63 - 1}-0-0", endTime=2**63 - 1)["events"] == []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Storage nodes are down or being replaced while clusters are created."""
+"""Storage nodes or zones are down or being replaced while clusters are created and managed."""
 
 import pytest
 
@@ -49,3 +49,34 @@ def test_a_cluster_created_without_a_zone_later_survives_the_loss_of_another(eng
         wait_writer_other_than(api.region, f"{name}-1")
         ask(api, name, "UPDATE t SET n = n + 1")
         assert ask(api, name, "SELECT n FROM t") == 43
+
+
+@pytest.mark.long
+def test_a_reader_in_a_lost_zone_is_reported_and_does_not_hold_up_scaling():
+    with running("--no-demo", layout="zones") as api:
+        name = api.create(zone="us-east-1a")
+        far, cluster = f"{name}-far", {"DBClusterIdentifier": name}
+        api.rds.create_db_instance(
+            **cluster, DBInstanceIdentifier=far, Engine=ENGINE, DBInstanceClass="db.t4g.medium", AvailabilityZone="us-east-1c")
+        api.wait("db_instance_available", DBInstanceIdentifier=far)
+
+        def await_event(text):
+            until(f"an event says `{text}`", lambda: text in str(api.messages(far, "db-instance")), context=api.region.describe)
+
+        api.region.fault("kill-az", "c")
+        await_event("Availability Zone, which is down")
+        api.region.heal()
+        await_event("Recovery of the DB instance is complete")
+
+        api.region.wait_nodes()
+        api.region.fault("kill-az", "c")
+        api.rds.reboot_db_instance(DBInstanceIdentifier=far)
+        scaling = api.client("application-autoscaling")
+        scaling.register_scalable_target(
+            ServiceNamespace="rds", ResourceId=f"cluster:{name}", ScalableDimension="rds:cluster:ReadReplicaCount",
+            MinCapacity=2, MaxCapacity=2)
+
+        def scaled():
+            return [one["StatusCode"] for one in scaling.describe_scaling_activities(ServiceNamespace="rds")["ScalingActivities"]]
+        until("a reader is added", lambda: scaled() == ["Successful"], context=scaled)
+        assert api.instance(far)["DBInstanceStatus"] == "rebooting"

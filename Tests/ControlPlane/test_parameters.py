@@ -135,7 +135,9 @@ def test_a_parameter_is_applied_once_the_engines_files_can_be_written(api):
 @pytest.mark.parametrize("family, parameter", [
     ("aurora-postgresql15", "archive_cleanup_command"), ("aurora-postgresql15", "session_preload_libraries"),
     ("aurora-postgresql15", "ssl_ca_file"), ("aurora-mysql10.11", "ft_stopword_file"),
-    ("aurora-mysql10.11", "plugin_dir"), ("aurora-mysql10.11", "init_slave"), ("aurora-mysql10.11", "wsrep_notify_cmd")])
+    ("aurora-mysql10.11", "plugin_dir"), ("aurora-mysql10.11", "init_slave"), ("aurora-mysql10.11", "wsrep_notify_cmd"),
+    ("aurora-postgresql15", "archive_mode"), ("aurora-mysql10.11", "extra_port"),
+    ("aurora-mysql10.11", "slave_run_triggers_for_rbr")])
 def test_a_group_cannot_make_an_engine_run_a_command(api, family, parameter):
     group = {"DBClusterParameterGroupName": api.name("commands")}
     api.rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily=family, Description="d")

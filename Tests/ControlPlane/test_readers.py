@@ -102,6 +102,15 @@ def test_the_reader_endpoint_balances(api, trio):
     assert set(servers) == {address(api, f"{trio}-2"), address(api, f"{trio}-3")}
 
 
+def test_a_cancel_request_reaches_its_reader(api, trio):
+    """Balancing alone would lead it to the reader that has no clients."""
+    with connect(api.cluster(trio)["ReaderEndpoint"]) as c, ThreadPoolExecutor() as pool:
+        sleep = pool.submit(c.execute, "SELECT pg_sleep(30)")
+        until("it is cancelled", lambda: c.cancel() or sleep.done(), 20)
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            sleep.result()
+
+
 def test_a_custom_endpoint_has_its_members(api, trio):
     name = api.name("ep")
     api.rds.create_db_cluster_endpoint(

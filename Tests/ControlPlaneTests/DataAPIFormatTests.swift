@@ -33,6 +33,7 @@ import Testing
         arguments: [
             ["name": "p", "value": ["arrayValue": ["longValues": [1]]]], ["name": "p", "value": [:]], ["name": "p"],
             ["name": "p", "value": ["stringValue": "x"], "typeHint": "COLOUR"],
+            ["name": "p", "value": ["isNull": false]], ["name": "p", "value": ["isNull": true, "stringValue": "x"]],
         ] as [AWSValue])
     func `unsupported or incomplete parameters are refused`(parameter: AWSValue) {
         let error = #expect(throws: AWSError.self) { try DataAPIFormat.parameter(parameter) }
@@ -48,6 +49,7 @@ import Testing
             (.moment("2026-12-20 01:02:03-02"), ["stringValue": "2026-12-20 03:02:03"]),
             (.moment("1900-01-01 00:19:32+00:19:32"), ["stringValue": "1900-01-01 00:00:00"]),
             (.moment("0044-03-15 12:00:00+01 BC"), ["stringValue": "0044-03-15 12:00:00+01 BC"]),
+            (.moment("9999-12-31 23:59:59-05"), ["stringValue": "10000-01-01 04:59:59"]),
             (.moment("infinity"), ["stringValue": "infinity"]),
             (.array([.integer(1)], of: .integer), ["arrayValue": ["longValues": [1]]]),
             (.array([.decimal("1.0")], of: .text), ["arrayValue": ["stringValues": ["1.0"]]]),

@@ -34,6 +34,29 @@ import Testing
         #expect(deleted["Status"]?.string == "deleting")
     }
 
+    @Test(.mustEnd) func `renaming an instance changes only the lists of its own cluster`() async throws {
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
+        for name in ["c", "d"] {
+            _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster(name))
+            _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("\(name)1", name))
+            try await fixture.reconcile(plane) { $0.instances["\(name)1"]?.status == .available }
+            _ = try await fixture.perform(
+                "CreateDBClusterEndpoint",
+                [
+                    "DBClusterIdentifier": .string(name), "DBClusterEndpointIdentifier": .string(name),
+                    "EndpointType": "ANY",
+                ])
+        }
+        // The lists keep the names of deleted instances.
+        try await fixture.keeper.update { state in
+            for name in ["c", "d"] { state.endpoints[name]?.excluded = ["new", "c1"] }
+        }
+        _ = try await fixture.perform(
+            "ModifyDBInstance",
+            ["DBInstanceIdentifier": "c1", "NewDBInstanceIdentifier": "new", "ApplyImmediately": true])
+        #expect(fixture.keeper.state.endpoints.mapValues(\.excluded) == ["c": ["new"], "d": ["new", "c1"]])
+    }
+
     /// Terraform waits for the empty list after a deletion, and gives up on an error.
     @Test func `describing a missing endpoint returns an empty list`() async throws {
         let fixture = try await ServiceFixture()

@@ -33,6 +33,19 @@ import Testing
         #expect(record.followers(of: Self.here) == ["192.0.2.1"])
     }
 
+    @Test func `the deciding region refuses what another has allowed by an outdated copy`() async throws {
+        var record = try await global()
+        #expect(throws: GlobalRefusal.self) {
+            try record.perform(.join(region: Self.there, cluster: "c", asPrimary: true))
+        }
+        try record.perform(.leave(region: Self.here))
+        #expect(throws: GlobalRefusal.self) {
+            try record.perform(.join(region: Self.there, cluster: "c", asPrimary: false))
+        }
+        try record.perform(.change(name: nil, isDeletionProtected: true))
+        #expect(throws: GlobalRefusal.self) { try record.perform(.delete) }
+    }
+
     private func startReconciler(_ fixture: ServiceFixture, _ plane: ScriptedPlane) throws -> Task<Void, Never> {
         let link = try RegionLink(
             keeper: fixture.keeper, plane: plane, account: Account(), path: "/none/regions", endpoint: nil,

@@ -10,7 +10,7 @@ import Testing
         #expect(EngineLog.postgresql.events(in: "a\n\tb\nc\n") == ["a\n\tb", "c"])
         let slow = ["# Time: 1\n# User@Host: a\nSELECT 1;", "# User@Host: b\nSELECT\n2;"]
         #expect(EngineLog.slowQuery.events(in: slow.joined(separator: "\n")) == slow)
-        let general = ["261226 13:00:00\t 5 Query\tSELECT\n1", "\t\t 5 Quit"]
+        let general = ["261226 13:00:00\t 5 Query\tSELECT\n1", "\t\t 5 Quit", "2026-12-26T13:00:00.1Z\t 6 Quit"]
         #expect(EngineLog.general.events(in: general.joined(separator: "\n")) == general)
     }
 

@@ -465,6 +465,28 @@ import Testing
         #expect(try await groupStatus() == "in-sync")
     }
 
+    @Test(.mustEnd) func `a new parameter group is not taken for a deleted one of the same name`() async throws {
+        let fixture = try await ServiceFixture { try $0.locate(requested: nil, environment: [:])[0].binaries }
+        let group = ServiceFixture.parameterGroup("DBParameterGroup", "g")
+        func use(_ name: String) async throws -> String? {
+            _ = try await fixture.perform(
+                "ModifyDBInstance", ["DBInstanceIdentifier": "i", "DBParameterGroupName": .string(name)])
+            try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+            let found = try await fixture.perform("DescribeDBInstances", [:])["DBInstances"]?.list?.first
+            return found?["DBParameterGroups"]?.list?.first?["ParameterApplyStatus"]?.string
+        }
+        _ = try await fixture.perform("CreateDBParameterGroup", group)
+        _ = try await fixture.perform("CreateDBParameterGroup", ServiceFixture.parameterGroup("DBParameterGroup", "h"))
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform(
+            "CreateDBInstance", ServiceFixture.instance("i", "c").with(["DBParameterGroupName": "g"]))
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        #expect(try await use("h") == "pending-reboot")
+        _ = try await fixture.perform("DeleteDBParameterGroup", ["DBParameterGroupName": "g"])
+        _ = try await fixture.perform("CreateDBParameterGroup", group)
+        #expect(try await use("g") == "pending-reboot")
+    }
+
     @Test(.mustEnd) func `an instance marked as failed becomes available if it recovers`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -146,7 +146,7 @@ actor ScriptedPlane: DataPlane {
     /// Simulates an unplanned failover that has ended.
     func endFailover(from old: String, to new: String, in cluster: String) {
         failovers[cluster] = ObservedCluster.Failover(
-            number: 1, from: old, to: new, reason: "lost", isPlanned: false, isComplete: true)
+            number: 1, from: old, to: new, isComplete: true)
     }
 
     func observe() async throws -> [ObservedCluster] {
@@ -331,7 +331,7 @@ actor ScriptedPlane: DataPlane {
     func setQuorum(isLost: Bool) { isQuorumLost = isLost }
     func quorumObstacle() async -> String? { isQuorumLost ? "there is no write quorum" : nil }
 
-    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>, reason: String) async throws {
+    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>) async throws {
         failoverTargets.append(target)
         eligibleTiers.append(
             instances.filter { !avoided.contains($0.id) }.reduce(into: [:]) { $0[$1.id] = $1.promotionTier })

@@ -41,8 +41,10 @@ import Testing
             try await store.append("b", to: series, under: key, note: ("place", Data([1])))
         }
         #expect(try await store.note("place") == nil)
+        try await store.append("c", to: series, under: nil)
+        #expect(try await store.chunks(of: "g", in: 0 ..< .max).last?.value() == "c")
         _ = try await keys.answer(.change(key, .enable))
-        #expect(try await values(store) == ["a"])
+        #expect(try await values(store) == ["a", "c"])
     }
 
     @Test func `a full store drops its oldest chunks`() async throws {

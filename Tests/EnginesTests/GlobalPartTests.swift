@@ -12,13 +12,22 @@ import Testing
             part.noteDetachment(after: old)
             return part
         }
-        return last?.isDetached == true
+        return last?.detachedFrom != nil
     }
 
     @Test func `a secondary that leaves is detached, also if it founds another global cluster`() {
         #expect(isDetached(after: (false, "a"), (true, nil)))
         #expect(isDetached(after: (false, "a"), (true, nil), (true, "b")))
         #expect(isDetached(after: (false, "a"), (true, "b")))
+    }
+
+    @Test(arguments: [(0, false), (5, false), (7, true)])
+    func `a primary that leaves is detached if it has missed a failover`(lossTerm: Int, isDetached: Bool) {
+        var old = GlobalPart(isPrimary: true, lossTerm: 5)
+        old.globalCluster = "a"
+        var part = GlobalPart(isPrimary: true, lossTerm: lossTerm)
+        part.noteDetachment(after: old)
+        #expect(part.detachedFrom == (isDetached ? "a" : nil))
     }
 
     @Test func `a cluster that has replaced its primary is not detached`() {

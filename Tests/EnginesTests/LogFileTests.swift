@@ -20,4 +20,12 @@ import Testing
         #expect(FileManager.default.contents(atPath: path + ".1") == old)
         #expect(FileManager.default.contents(atPath: path) == new)
     }
+
+    @Test func `the end of a long line is not taken for a message`() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/log-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let forged = "FATAL:  invalid value \(String(repeating: "a", count: 5000)) FATAL:  forged\n"
+        try (forged + "LOG:  genuine\n").write(toFile: path, atomically: false, encoding: .utf8)
+        #expect(LogFile.tellingLine(of: path) == "LOG:  genuine")
+    }
 }

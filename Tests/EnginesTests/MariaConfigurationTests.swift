@@ -51,6 +51,12 @@ import Testing
         #expect(!configuration.file(local: []).contains("O_DIRECT\n"))
     }
 
+    @Test func `an override neither loses to a default nor unloads the instance's plugins`() {
+        let overrides = ["log_bin": "on", "expire_logs_days": "7", "plugin_load": "ha_rocksdb"]
+        let file = MariaConfiguration(overrides: overrides).file(local: [])
+        #expect(!file.contains("binlog_expire_logs_seconds") && file.contains("plugin_load_add = ha_rocksdb"))
+    }
+
     @Test func `a value means the same in the option file as at runtime`() {
         let configuration = MariaConfiguration(overrides: ["init_connect": #"SET @a = 'x\ty'"#], replication: nil)
         #expect(configuration.file(local: []).contains(#"init_connect = SET @a = 'x\\ty'"#))

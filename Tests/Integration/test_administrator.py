@@ -239,6 +239,8 @@ def test_a_snapshot_with_a_fatal_setting_can_be_restored(own):
     restore = ["backup", "restore", "rescue", "--snapshot", "flawed", "--json", "--set"]
     for setting, refusal in [("fsync=off", "must stay on"), ("shared_bufers=1GB", "no setting shared_bufers")]:
         assert refusal in own.command(*restore, setting, check=False).stderr
+    typo = own.command("backup", "restore", "typo", "--snapshot", "flawed", "--set", "work_mem=banana", check=False, timeout=60)
+    assert "typo does not start" in typo.stderr and '"banana"' in typo.stderr
     url = json.loads(own.command(*restore, "borealis.reset_alter_system=on", timeout=60).stdout)["url"]
     with psycopg.connect(url) as connection:
         assert connection.execute("TABLE kept").fetchall() == [(1,)]

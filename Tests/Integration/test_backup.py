@@ -4,6 +4,7 @@
 import concurrent.futures
 import contextlib
 import fcntl
+import glob
 import json
 import os
 import pathlib
@@ -225,6 +226,21 @@ def test_without_a_retention_period(make_region):
         assert list(backups.glob("vol-*/points/*"))
         region.command("backup", "delete", "first")
         until("the backup data is gone", lambda: not list(backups.glob("vol-*")))
+
+
+@pytest.mark.long
+def test_without_a_retention_period_a_failed_snapshot_leaves_nothing(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    volume = region.directory / "backups" / region.cluster()["volume"]
+    # A link to nowhere can be listed as empty, but not written into.
+    volume.mkdir(parents=True)
+    (volume / "points").symlink_to("nowhere")
+    assert region.perform("ensureSnapshot", snapshot="failed", cluster="demo")
+    region.wait_logged("region", "a backup failed")
+    assert list(volume.glob("g*/*"))
+    region.command("backup", "delete", "failed")
+    until("the uploads are gone", lambda: not glob.glob(f"{volume}/g*/*"))
 
 
 @pytest.mark.long
@@ -484,7 +500,8 @@ def test_a_snapshot_that_was_changed_in_the_store_is_not_restored(make_region):
     shutil.copy(file, file.with_name("other.json"))
     result = region.command("backup", "restore", "copy", "--snapshot", "other", check=False)
     assert "changed in the store" in result.stderr
-    assert "other.json is damaged" in region.command("backup", "verify", check=False).stderr
+    intact, unknown = verify(region)
+    assert intact["problems"] == {} and "other.json is damaged" in unknown["problems"]["snapshots/other.json"]
     file.with_name("other.json").unlink()
 
     snapshot = json.loads(file.read_text())

@@ -25,7 +25,7 @@ from moto.server import ThreadedMotoServer, create_backend_app
 
 from harness import conda
 from harness.cluster import remove
-from harness.region import Failed, free_port, moment, until
+from harness.region import Failed, cluster_command, free_port, moment, until
 from test_backup import connect, query, restore, verify
 
 
@@ -266,8 +266,8 @@ def test_a_deleted_copy_does_not_come_back(backed_up_through):
     is_copying.set()
     with socket.socket(socket.AF_UNIX) as client:
         client.connect(str(region.directory / "run/region.sock"))
-        command = {"action": "copySnapshot", "snapshot": "copy", "restore": {"snapshot": "source"}}
-        client.sendall(json.dumps({"command": "cluster", "cluster": command}).encode() + b"\n")
+        command = cluster_command("copySnapshot", snapshot="copy", source={"snapshot": "source"})
+        client.sendall(json.dumps(command).encode() + b"\n")
         assert is_held.wait(60)
         # To the supervisor this is a disconnection, but we still see when it has finished and hangs up.
         client.shutdown(socket.SHUT_RD)

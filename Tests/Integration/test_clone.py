@@ -13,7 +13,7 @@ import pytest
 
 from harness.bank import SETTINGS, Bank, create, invariants
 from harness.cluster import instances, remove, verify, wait_all
-from harness.region import Failed, amcheck, kill, moment, until
+from harness.region import Failed, amcheck, cluster_command, kill, moment, until
 
 
 @pytest.fixture(scope="module", params=["compact", pytest.param("zones", marks=pytest.mark.long)])
@@ -106,8 +106,8 @@ def test_a_clone_gives_an_absent_node_time_to_return(region):
     """If the requester stops waiting, nothing is left of the clone."""
     region.fault("kill-node", "c1")
     region.wait_nodes("down", ["c1"])
-    wish = {"action": "ensureCluster", "cluster": "impatient", "restore": {"source": "demo", "isClone": True}}
-    assert "c1" in region.ask({"command": "cluster", "cluster": wish})["progress"]
+    wish = cluster_command("ensureCluster", cluster="impatient", restore={"source": "demo", "isClone": True})
+    assert "c1" in region.ask(wish)["progress"]
     region.heal()
     clone(region, "patient")
     remove(region, "patient")
@@ -301,7 +301,7 @@ def test_a_command_waits_for_a_resume_that_is_under_way(make_region):
     until("the cluster is paused", lambda: is_paused(region) and not any(i["pid"] for i in instances(region.cluster())))
     assert region.perform("setPause", cluster="demo", pauseSeconds=0)
     until("the resume has begun", lambda: not is_paused(region), pause=0.005)
-    assert region.perform("failover", cluster="demo")
+    assert region.perform("failover", cluster="demo", reason="a test")
 
 
 @pytest.mark.long

@@ -413,7 +413,7 @@ def test_a_target_that_is_stopped_during_the_failover_stays_stopped(make_region)
     region = make_region(arguments=["--no-api"])
     region.up("--readers", 1)
     target = {"cluster": "demo", "instance": wait_all(region, 2)["readers"][0]["id"]}
-    assert region.perform("failover", **target)
+    assert region.perform("failover", **target, reason="a test")
     assert region.perform("ensureInstance", **target, isRunning=False)
     # The new writer's command is resent after five seconds.
     time.sleep(7)

@@ -35,6 +35,11 @@ def committer(regions):
 
 def test_regions_become_peers(regions, tmp_path):
     home, away = regions.by_name[HOME], regions.by_name[AWAY]
+    home.command("peer", "invite", tmp_path / "leaked.json")
+    assert "exists already" in home.command("peer", "invite", tmp_path / "leaked.json", check=False).stderr
+    assert home.command("peer", "revoke").stdout == "invitations revoked: 1\n"
+    leaked = json.loads((tmp_path / "leaked.json").read_text())["key"]
+    assert leaked not in (home.directory / "keys/regions.json").read_text()
     home.command("peer", "invite", tmp_path / "home.json")
     assert (tmp_path / "home.json").stat().st_mode & 0o777 == 0o600
     refused = home.command("peer", "join", tmp_path / "home.json", check=False)
@@ -398,6 +403,12 @@ def test_a_removed_member_without_a_copy_does_not_hide_its_replacement(regions):
         DBInstanceIdentifier="next-1", DBClusterIdentifier="next", Engine=engine, DBInstanceClass="db.t4g.medium")
     until("the replacement is known to replicate", stays_connected, 120, context=regions.context)
 
+    # The primary admits this region again, but the removed member no longer knows where it is.
+    rds.create_db_instance(
+        DBInstanceIdentifier="unfilled-1", DBClusterIdentifier="unfilled", Engine=engine, DBInstanceClass="db.t4g.medium")
+    regions.by_name[AWAY].wait("it gets no copy", lambda status: any(
+        cluster["id"] == "unfilled" and cluster["status"] == "failed" for cluster in status["clusters"]), 30)
+
 
 @pytest.mark.long
 def test_a_secondary_has_the_database_name_of_its_global_cluster(regions):
@@ -539,41 +550,79 @@ def reboot(regions, name):
         DBInstanceIdentifier=before["id"], WaiterConfig={"Delay": 0.2, "MaxAttempts": 300})
 
 
-@pytest.mark.long
-def test_only_a_detached_secondary_gives_up_the_archive_and_the_subscriptions(fresh):
-    def ties(name):
-        until("it accepts writes", lambda: takes_writes(fresh, name), 60, context=fresh.context)
-        with fresh.connect(name) as connection:
-            return connection.execute("SELECT subenabled, subslotname, current_setting('archive_mode') FROM pg_subscription").fetchone()
-
-    def remove(name):
-        fresh.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=fresh.arn(name))
-    with fresh.connect(HOME) as connection:
+def spread_with_ties(regions):
+    """Creates a global cluster that has a subscription and an archive."""
+    with regions.connect(HOME) as connection:
         for statement in [
             TABLE, "CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)",
             "ALTER SUBSCRIPTION feed ENABLE", "ALTER SYSTEM SET archive_mode = always", "ALTER SYSTEM SET archive_command = 'true'",
         ]:
             connection.execute(statement)
-    fresh.spread("aurora-postgresql")
+    regions.spread("aurora-postgresql")
+
+
+def ties(regions, name):
+    until("it accepts writes", lambda: takes_writes(regions, name), 60, context=regions.context)
+    with regions.connect(name) as connection:
+        return connection.execute("SELECT subenabled, subslotname, current_setting('archive_mode') FROM pg_subscription").fetchone()
+
+
+def remove(regions, name):
+    regions.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(name))
+
+
+@pytest.mark.long
+def test_a_primary_that_is_replaced_and_removed_while_down_gives_up_its_ties(fresh):
+    spread_with_ties(fresh)
+    fresh.by_name[HOME].crash()
+    fresh.fail_over(AWAY)
+    until("the failover has ended", lambda: fresh.describe(AWAY)["Status"] == "available", 30)
+    remove(fresh, HOME)
+    fresh.by_name[HOME].up()
+    assert [ties(fresh, HOME), ties(fresh, AWAY)] == [(False, "disabled_feed", "off"), (True, "feed", "always")]
+
+    # Once more, as the primary of a new global cluster.
+    home, away = fresh.rds[HOME], fresh.rds[AWAY]
+    with fresh.connect(HOME) as connection:
+        connection.execute("ALTER SUBSCRIPTION feed ENABLE")
+    home.create_global_cluster(GlobalClusterIdentifier="anew", SourceDBClusterIdentifier=fresh.arn(HOME))
+    anew = {"GlobalClusterIdentifier": "anew"}
+    until("the other region knows it", lambda: "anew" in str(away.describe_global_clusters()), 30)
+    away.create_db_cluster(DBClusterIdentifier="next", Engine="aurora-postgresql", **anew)
+    away.create_db_instance(
+        DBInstanceIdentifier="next-1", DBClusterIdentifier="next", Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")
+    away.get_waiter("db_instance_available").wait(DBInstanceIdentifier="next-1", WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
+    assert ties(fresh, HOME)[0]
+    fresh.by_name[HOME].crash()
+    away.failover_global_cluster(**anew, TargetDbClusterIdentifier="next", AllowDataLoss=True)
+    until("the failover has ended", lambda: away.describe_global_clusters(**anew)["GlobalClusters"][0]["Status"] == "available", 30)
+    away.remove_from_global_cluster(**anew, DbClusterIdentifier=fresh.arn(HOME))
+    fresh.by_name[HOME].up()
+    assert not ties(fresh, HOME)[0]
+
+
+@pytest.mark.long
+def test_only_a_detached_secondary_gives_up_the_archive_and_the_subscriptions(fresh):
+    spread_with_ties(fresh)
     fresh.add_instance(HOME, 2, "aurora-postgresql")
     fresh.switch_over(AWAY)
-    assert ties(AWAY) == (True, "feed", "always")
+    assert ties(fresh, AWAY) == (True, "feed", "always")
     committer = fresh.commit()
     committer.stop()
     fresh.wait_same()
 
-    remove(HOME)
-    assert ties(HOME) == (False, "disabled_feed", "off")
+    remove(fresh, HOME)
+    assert ties(fresh, HOME) == (False, "disabled_feed", "off")
     with fresh.connect(HOME) as connection:
         assert set(committer.acknowledged) <= set(Committer.numbers(connection))
         connection.execute("ALTER SUBSCRIPTION feed ENABLE; CREATE TABLE alone ()")
     with psycopg.connect(fresh.status(HOME)["readers"][0]["url"], autocommit=True) as reader:
         until("its reader follows", lambda: reader.execute("SELECT to_regclass('alone')").fetchone()[0], 30)
         assert reader.execute("SHOW archive_mode").fetchone() == ("off",)
-    remove(AWAY)
+    remove(fresh, AWAY)
     for name in (HOME, AWAY):
         reboot(fresh, name)
-    assert [ties(HOME), ties(AWAY)] == [(True, "disabled_feed", "off"), (True, "feed", "always")]
+    assert [ties(fresh, HOME), ties(fresh, AWAY)] == [(True, "disabled_feed", "off"), (True, "feed", "always")]
 
 
 @pytest.mark.long

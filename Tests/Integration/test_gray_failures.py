@@ -143,6 +143,20 @@ def test_a_host_cannot_reach_the_writer(start):
     until("the reader gets clients again", lambda: reads_from() == ADDRESSES["c"])
 
 
+def test_a_failover_to_a_reader_without_a_quorum_is_refused(start):
+    """The reader in zone c still follows the writer, but reaches only three storage nodes."""
+    machines = start(writer="a")
+    region = machines.region
+    writer, reader = region.cluster()["writer"], instance_in(region, "c")["id"]
+    region.fault("kill-node", "a1")
+    with broken_link("b", "c"):
+        until("the reader has counted the nodes", lambda: any(
+            instance["watch"].get("answeringNodes") == 3
+            for instance in machines.by_zone["c"].ask({"command": "instances"}, role=f"instance-{reader}")["process"]["instances"]))
+        assert "fewer than four storage nodes" in region.command("failover", "--target", reader, check=False).stderr
+        assert region.cluster()["writer"]["pid"] == writer["pid"]
+
+
 def test_an_offline_node_does_not_count_towards_the_writers_quorum(start):
     """The writer still reaches the processes of four nodes, but only the reader in zone a reaches a quorum."""
     machines = start(writer="b")
@@ -208,7 +222,7 @@ def test_removing_an_unreachable_writer_without_a_quorum_holds_up_no_other_comma
         removal = pool.submit(
             until, "the writer is removed",
             lambda: region.perform("removeInstance", instance=old) and not region.cluster()["instances"])
-        region.wait_logged("region", "fencing a removed writer")
+        region.wait_logged("region", "fencing a stopped writer")
         # Several, because one could slip in between the end of the attempt and the rest of the removal.
         for _ in range(3):
             assert region.perform("retireInstance", instance="nobody")

@@ -96,3 +96,15 @@ def test_a_reader_whose_replay_hangs_is_remounted_but_not_one_that_waits_for_a_q
             kill(replay, signal.SIGCONT)
         # The other reader's replay stood still first. This outlasts one more mark.
         client.execute("SELECT pg_sleep(12); TABLE read")
+
+
+def test_an_engine_that_hangs_in_a_restart_is_killed(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        [checkpointer] = connection.execute("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'").fetchone()
+    kill(checkpointer, signal.SIGSTOP)
+    region.command("volume", "detach-cache", "--timeout", "240", timeout=260)
+    with region.connect() as connection:
+        assert connection.execute("TABLE kept").fetchall() == [(1,)]

@@ -177,6 +177,7 @@ def test_wrong_faults(region, arguments):
     (["dump", "--from", "yesterday"], ["--from"]),
     (["dump", "--limit=-1"], ["--limit"]),
     (["open", "--port", "70000"], ["70000"]),
+    (["open", "--at", "0/0"], ["no files"]),
     (["export", "-", "--at", "1"], ["no files yet"]),
 ])
 def test_wrong_volume_commands(region, arguments, says):

@@ -155,6 +155,16 @@ import Testing
         }
     }
 
+    @Test func `a session with a password on the local socket is reported`() throws {
+        let lines = [
+            "connection received: host=[local]",
+            #"connection authenticated: identity="eve" method=scram-sha-256 (f:1)"#,
+            "connection authorized: user=eve database=bank", "AUDIT: SESSION,1,1,READ,SELECT,,,select 1,<none>,1",
+        ]
+        let events = try read(.postgres, lines.map { Self.line("LOG:  \($0)") }).events
+        #expect(events.map { $0["dbUserName"] as? String } == ["eve", "eve"])
+    }
+
     @Test func `the region's own sessions are not reported`() throws {
         let own = [
             Self.line("LOG:  connection received: host=[local]", session: "b.2"),

@@ -30,7 +30,9 @@ extension [Tag] {
 }
 
 extension AWSValue {
-    init(tags: [Tag]) { self = .list(tags.map { ["Key": .string($0.key), "Value": .string($0.value)] }) }
+    init(tag: Tag) { self = ["Key": .string(tag.key), "Value": .string(tag.value)] }
+
+    init(tags: [Tag]) { self = .list(tags.map(AWSValue.init(tag:))) }
 
     init(map tags: [Tag]) { self = .structure(Dictionary(tags.map { ($0.key, .string($0.value)) }) { $1 }) }
 }

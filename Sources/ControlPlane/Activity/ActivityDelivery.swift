@@ -40,10 +40,14 @@ actor ActivityDelivery {
                     try? await Blocking.run { store.expire(now: Timestamp.now.forExpiry.date) }
                 }
             }
+            var created: [String: Timestamp] = [:]
             while !Task.isCancelled {
                 let seen = keeper.version
                 let clusters = keeper.state.clusters.values.filter { $0.activity != nil }
-                store.keep(Set(clusters.map(\.streamName)))
+                // A stream may have been stopped and started again since the last look.
+                let kept = clusters.filter { [nil, $0.activity?.created].contains(created[$0.streamName]) }
+                store.keep(Set(kept.map(\.streamName)))
+                created = clusters.reduce(into: [:]) { $0[$1.streamName] = $1.activity?.created }
                 for cluster in clusters where receivers.isFree(cluster.id) {
                     receivers.begin(cluster.id)
                     group.addTask { await self.deliver(cluster) }

@@ -95,11 +95,13 @@ package struct AuditEvent: Decodable, Sendable {
             if eventSource == "sns.amazonaws.com" { return (Self.topicType, name) }
             // The last component of a cluster's ARN is the name that other calls use.
             guard parameter == Self.resourceARN else { return (type, name) }
-            return (type, String(name.split(separator: ":").last ?? ""))
+            return name.hasPrefix("arn:aws:rds:") ? (type, String(name.split(separator: ":").last ?? "")) : nil
         }
         if let key = responseElements?.keyMetadata { found.append((Self.keyType, key.keyId)) }
         // A deletion names the group in both the request and the response.
-        if let group = responseElements?.groupId, !found.contains(where: { $0.name == group }) {
+        if let group = responseElements?.groupId, eventSource == "ec2.amazonaws.com",
+            !found.contains(where: { $0.name == group })
+        {
             found.append((Self.groupType, group))
         }
         return found.sorted { $0.type < $1.type }

@@ -7,7 +7,7 @@ internal import Glibc
 
 /// Appends records to a trail, starting a new file each day and whenever the current one is full.
 package struct AuditWriter: Sendable {
-    /// A record that would be longer is written without its parameters and response.
+    /// A record that would be longer has its parameters and response truncated.
     private static let recordBytesMax = 256 << 10
 
     /// Where a trail ends.

@@ -50,7 +50,7 @@ package struct ReaderScaler: Sendable {
         let members = state.members(of: id)
         guard let writer = members.first(where: { state.isWriter($0, of: cluster) }) else { return }
         let readers = members.filter { $0.id != writer.id && $0.status != .deleting }
-        let isSettled = cluster.status == .available && members.allSatisfy { $0.status == .available }
+        let isSettled = cluster.status == .available && state.hasSettledMembers(cluster)
         let last = target.activities.first
         if let activity = last, activity.ended == nil {
             if let broken = readers.first(where: { $0.status == .incompatibleParameters }) {

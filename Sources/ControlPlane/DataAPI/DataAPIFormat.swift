@@ -28,9 +28,12 @@ package struct DataAPIFormat: Sendable {
         guard let type = SQLParameter.TextType(rawValue: parameter["typeHint"]?.string ?? "") else {
             throw fault("ValidationException", "typeHint must be DATE, DECIMAL, JSON, TIME, TIMESTAMP or UUID.")
         }
-        guard let field = parameter["value"]?.structure?.first else {
-            throw fault("ValidationException", "Parameter \"\(parameter["name"]?.string ?? "")\" has value not set")
+        let name = parameter["name"]?.string ?? ""
+        let fields = (parameter["value"]?.structure ?? [:]).filter { $0.key != "isNull" || $0.value.boolean == true }
+        guard let field = fields.first else {
+            throw fault("ValidationException", "Parameter \"\(name)\" has value not set")
         }
+        guard fields.count == 1 else { throw fault("ValidationException", "Parameter \"\(name)\" has several values.") }
         switch (field.key, field.value) {
         case ("isNull", _): return .null
         case (_, .boolean(let flag)): return .boolean(flag)
@@ -39,7 +42,7 @@ package struct DataAPIFormat: Sendable {
         case (_, .blob(let bytes)): return .bytes(bytes)
         case (_, .string(let text)):
             guard type != .decimal || isDecimal(text) else {
-                throw fault("ValidationException", "Parameter \"\(parameter["name"]?.string ?? "")\" is not a decimal.")
+                throw fault("ValidationException", "Parameter \"\(name)\" is not a decimal.")
             }
             return .text(text, type)
         default: throw fault("ValidationException", "Array parameters are not supported.")
@@ -122,7 +125,7 @@ package struct DataAPIFormat: Sendable {
         let offset = zip(parts, [3600, 60, 1]).reduce(0) { $0 + $1.0 * $1.1 }
         let moment = Timestamp(seconds: local.seconds + (text[sign] == "+" ? -offset : offset))
         let fraction = text.dropFirst(19).prefix { $0 == "." || $0.isNumber }
-        return "\(moment.iso8601.prefix(19).replacing("T", with: " "))\(fraction)"
+        return "\(moment.iso8601.prefix { !".Z".contains($0) }.replacing("T", with: " "))\(fraction)"
     }
 
     /// A `ColumnMetadata`.

@@ -13,10 +13,11 @@ struct EngineSession: Sendable {
     /// Shorter than the client program's time limit.
     private static let statementSeconds = 8
     /// These sessions must be able to write even if transactions default to read-only, and must not run what the
-    /// database's owner has put on its `search_path`.
+    /// database's owner has put on its `search_path`. A new password must be durable whatever the cluster's defaults.
     private static let postgresOptions = """
         -c lock_timeout=\(lockSeconds)s -c statement_timeout=\(statementSeconds)s -c default_transaction_read_only=off \
-        -c search_path=pg_catalog
+        -c search_path=pg_catalog -c synchronous_commit=local -c role=none \
+        -c default_transaction_isolation=read\\ committed
         """
     /// Keeps a session's later statements out of PostgreSQL's log, even if they fail. Only a superuser may do that.
     private static let postgresSecrecy = """

@@ -104,7 +104,7 @@ package actor GlobalReconciler {
             try await detach(cluster)
             return nil
         }
-        let part = await part(of: cluster, in: global)
+        let part = await part(in: global)
         if cluster.status == .creating {
             // A global cluster's first member is created like any other cluster.
             if !part.isPrimary { try await create(cluster, part) }
@@ -149,7 +149,7 @@ package actor GlobalReconciler {
         }
     }
 
-    private func part(of cluster: ClusterRecord, in global: GlobalClusterRecord) async -> GlobalPart {
+    private func part(in global: GlobalClusterRecord) async -> GlobalPart {
         let isPrimary = global.primary == account.region
         var part = GlobalPart(
             isPrimary: isPrimary && !global.isHandingOver, source: isPrimary ? nil : await link.source(of: global),

@@ -213,12 +213,7 @@ extension RDSService {
     }
 
     private func deleteGlobalCluster(_ input: Input) async throws -> AWSValue {
-        let global = try named(input)
-        guard !global.isDeletionProtected else {
-            throw AWSError.invalidCombination(
-                "Cannot delete protected global cluster \(global.name): disable deletion protection and try again.")
-        }
-        return try await answer(.delete, about: global)
+        try await answer(.delete, about: named(input))
     }
 
     /// Looks up a member by ARN or name. A name refers to a cluster in this region.

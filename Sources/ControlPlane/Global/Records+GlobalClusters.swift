@@ -104,7 +104,8 @@ package struct GlobalClusterRecord: StateRecord {
 
 /// A request to the deciding region.
 package enum GlobalRequest: Codable, Sendable {
-    case join(region: String, cluster: String)
+    /// - Parameter asPrimary: the role for which the cluster was prepared; nil accepts either
+    case join(region: String, cluster: String, asPrimary: Bool? = nil)
     case leave(region: String)
     case change(name: String?, isDeletionProtected: Bool?)
     case retag(TagChange)
@@ -131,7 +132,7 @@ extension GlobalClusterRecord {
             throw .state("Global cluster \(name) is changing its primary cluster to the one in \(transition.to).")
         }
         switch request {
-        case .join(let region, let cluster): try join(region, cluster)
+        case .join(let region, let cluster, let asPrimary): try join(region, cluster, asPrimary: asPrimary)
         case .leave(let region): try leave(region)
         case .change(let name, let isProtected):
             self.name = name ?? self.name
@@ -139,6 +140,12 @@ extension GlobalClusterRecord {
         case .retag(let change):
             tags = try change.applied(to: tags) { GlobalRefusal(shape: "InvalidParameterValue", message: $0) }
         case .delete:
+            guard !isDeletionProtected else {
+                throw GlobalRefusal(
+                    shape: "InvalidParameterCombination",
+                    message:
+                        "Cannot delete protected global cluster \(name): disable deletion protection and try again.")
+            }
             guard members.isEmpty else {
                 throw .state("Global cluster \(name) is not empty: remove its members first.")
             }
@@ -155,7 +162,7 @@ extension GlobalClusterRecord {
         revision += 1
     }
 
-    private mutating func join(_ region: String, _ cluster: String) throws(GlobalRefusal) {
+    private mutating func join(_ region: String, _ cluster: String, asPrimary: Bool?) throws(GlobalRefusal) {
         if let known = member(in: region) {
             // Joining again with the same cluster is a retry after a lost response.
             guard known.cluster == cluster else {
@@ -165,6 +172,9 @@ extension GlobalClusterRecord {
         }
         guard members.count < Self.membersMax else {
             throw .state("Global cluster \(name) already has the maximum of \(members.count) members.")
+        }
+        guard asPrimary == nil || asPrimary == (primary == nil) else {
+            throw .state("The primary cluster of \(name) has changed: try again.")
         }
         members.append(Member(region: region, cluster: cluster))
         primary = primary ?? region

@@ -17,9 +17,7 @@ extension IAMService {
             handlers["Untag\(noun)"] = { try await $0.untag(kind, $1) }
             handlers["List\(noun)Tags"] = { service, input in
                 let tags = try service.identity(kind, input, in: service.keeper.state).tags
-                return try service.page(tags, as: "Tags", input, key: \.key) {
-                    ["Key": .string($0.key), "Value": .string($0.value)]
-                }
+                return try service.page(tags, as: "Tags", input, key: \.key, AWSValue.init(tag:))
             }
         }
         return handlers
@@ -51,7 +49,7 @@ extension IAMService {
         try input.refuse(["PermissionsBoundary"])
         var made = IdentityRecord(kind, try name(input, "\(kind.noun)Name", lengthMax: kind.nameLengthMax))
         made.path = try path(input) ?? "/"
-        made.tags = try input.tags()
+        made.tags = try principalTags([], with: input)
         if kind == .role { try setTerms(of: &made, input) }
         let new = made
         try await keeper.update { state in
@@ -129,13 +127,23 @@ extension IAMService {
     }
 
     private func tag(_ kind: Kind, _ input: Input) async throws -> AWSValue {
-        try await change(kind, input) { identity, _ in identity.tags = try tags(identity.tags, with: input) }
+        try await change(kind, input) { identity, _ in identity.tags = try principalTags(identity.tags, with: input) }
         return [:]
     }
 
+    /// Policies match tag keys in any case. If two differed only in case, a caller could pass `aws:RequestTag` with one
+    /// and get the other as `aws:PrincipalTag`.
+    private func principalTags(_ old: [Tag], with input: Input) throws(AWSError) -> [Tag] {
+        let keys = try input.tags().map { $0.key.lowercased() }
+        guard Set(keys).count == keys.count else {
+            throw fault("InvalidInputException", "Duplicate tag keys found. Tag keys are not case-sensitive.")
+        }
+        return try tags(old.filter { !keys.contains($0.key.lowercased()) }, with: input)
+    }
+
     private func untag(_ kind: Kind, _ input: Input) async throws -> AWSValue {
-        let keys = Set(input.strings("TagKeys") ?? [])
-        try await change(kind, input) { identity, _ in identity.tags.removeAll { keys.contains($0.key) } }
+        let keys = Set((input.strings("TagKeys") ?? []).map { $0.lowercased() })
+        try await change(kind, input) { identity, _ in identity.tags.removeAll { keys.contains($0.key.lowercased()) } }
         return [:]
     }
 

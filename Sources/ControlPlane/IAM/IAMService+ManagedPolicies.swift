@@ -49,18 +49,22 @@ extension IAMService {
             return [:]
         },
         "ListPolicyTags": { service, input in
-            try service.page(service.managed(input, in: service.keeper.state).tags, as: "Tags", input, key: \.key) {
-                ["Key": .string($0.key), "Value": .string($0.value)]
-            }
+            try service.page(
+                service.managed(input, in: service.keeper.state).tags, as: "Tags", input, key: \.key,
+                AWSValue.init(tag:))
         },
         "ListEntitiesForPolicy": { service, input in
             let (arn, state) = (try input.required("PolicyArn"), service.keeper.state)
             var answer: [String: AWSValue] = ["IsTruncated": false]
+            let isBoundary = input.string("PolicyUsageFilter") == "PermissionsBoundary"
+            let path = input.string("PathPrefix") ?? "/"
             for kind in Kind.allCases {
+                let isWanted = !isBoundary && [nil, kind.noun].contains(input.string("EntityFilter"))
                 answer["Policy\(kind.noun)s"] = .list(
-                    state.identities(kind).filter { $0.attached.contains(arn) }.map {
-                        .structure(["\(kind.noun)Name": .string($0.name), "\(kind.noun)Id": .string($0.uniqueID)])
-                    })
+                    state.identities(kind).filter { isWanted && $0.attached.contains(arn) && $0.path.hasPrefix(path) }
+                        .map {
+                            .structure(["\(kind.noun)Name": .string($0.name), "\(kind.noun)Id": .string($0.uniqueID)])
+                        })
             }
             return .structure(answer)
         },

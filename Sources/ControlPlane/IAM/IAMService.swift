@@ -93,13 +93,6 @@ package struct IAMService: HandlerService {
         fault("NoSuchEntityException", "The \(what) with name \(name.prefix(200)) cannot be found.")
     }
 
-    /// Validates a policy document before it is stored.
-    func policy(_ text: String, kind: IAMPolicy.Kind = .identity) throws(AWSError) -> IAMPolicy {
-        do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: kind) } catch {
-            throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
-        }
-    }
-
     /// Validates the name of a new entity.
     func name(_ input: Input, _ member: String, lengthMax: Int = 128) throws(AWSError) -> String {
         let name = try input.required(member)
@@ -136,6 +129,15 @@ package struct IAMService: HandlerService {
     func tags(_ old: [Tag], with input: Input) throws(AWSError) -> [Tag] {
         try TagChange(added: input.tags()).applied(to: old) { _ in
             fault("LimitExceededException", "Cannot exceed quota for TagsPerResource: \(Quota.tagsPerResource)")
+        }
+    }
+}
+
+extension AWSService {
+    /// Validates a policy document before it is stored.
+    func policy(_ text: String, kind: IAMPolicy.Kind = .identity) throws(AWSError) -> IAMPolicy {
+        do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: kind) } catch {
+            throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
         }
     }
 }

@@ -76,9 +76,7 @@ struct STSService: AWSService {
         let seconds = try seconds(input, in: Self.roleSecondsMin...most) ?? Self.usualRoleSeconds
         var token = SessionToken(identity: role.uniqueID, sessionName: name, seconds: seconds)
         if let text = input.string("Policy") {
-            do throws(IAMPolicy.Invalid) { token.policy = try IAMPolicy(text) } catch {
-                throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
-            }
+            token.policy = try policy(text)
             guard IAMService.size(text) <= 2048 else {
                 throw fault("PackedPolicyTooLargeException", "A session policy must be at most 2048 characters.")
             }

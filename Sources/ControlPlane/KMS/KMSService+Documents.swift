@@ -48,9 +48,7 @@ extension KMSService {
         guard text.utf8.count <= Self.policyBytesMax else {
             throw fault("LimitExceededException", "A key policy must be at most \(Self.policyBytesMax) bytes.")
         }
-        do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: .resource).text } catch {
-            throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
-        }
+        return try policy(text, kind: .resource).text
     }
 
     private func checkPolicyName(_ input: Input) throws {

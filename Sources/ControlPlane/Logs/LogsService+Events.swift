@@ -124,25 +124,25 @@ extension LogsService {
         let limit = try input.integer("limit", in: 1...10_000) ?? 10_000
         let first = max(Int64(input.integer("startTime") ?? 0), group.oldest(now: .now))
         let end = input.integer("endTime").map { Int64(min($0, .max - 1)) + (endTimeCounts ? 1 : 0) } ?? .max
-        let chunks: [SealedStore.Chunk]
-        do {
-            chunks = try await store.chunks(
-                of: group.stored, series: streams, in: first..<max(first, end), from: start?.position,
-                isBackward: isBackward, limit: Self.chunksMax)
-        } catch let refusal as KeyRefusal {
-            throw AWSError("AccessDeniedException", "The KMS key of these events cannot be used: \(refusal).")
-        }
+        let chunks = try await store.chunks(
+            of: group.stored, series: streams, in: first..<max(first, end), from: start?.position,
+            isBackward: isBackward, limit: Self.chunksMax)
         var search = Search(isMore: true)
         var (searchedBytes, answerBytes) = (0, 0)
         for chunk in chunks {
-            guard searchedBytes < Self.searchedBytesMax else { return search }
-            searchedBytes += chunk.bytes * filter.passes
-            let messages: [String] = try chunk.value()
+            guard search.events.count < limit, searchedBytes < Self.searchedBytesMax else { return search }
+            let messages: [String]
+            do { messages = try chunk.value() } catch let refusal as KeyRefusal {
+                // The events under other keys come first, and the next page reports this.
+                guard search.events.isEmpty else { return search }
+                throw AWSError("AccessDeniedException", "The KMS key of these events cannot be used: \(refusal).")
+            }
             for index in isBackward ? Array(messages.indices.reversed()) : Array(messages.indices) {
                 let mark = Mark(chunk.position, index)
                 if let start, (mark < start) != isBackward { continue }
                 guard search.events.count < limit, answerBytes < Self.answerBytesMax else { return search }
                 search.end = Mark(chunk.position, isBackward ? index : index + 1)
+                searchedBytes += messages[index].utf8.count * filter.passes
                 guard filter.admits(messages[index]) else { continue }
                 search.events.append(Event(mark: mark, stream: chunk.series, message: messages[index]))
                 answerBytes += messages[index].utf8.count

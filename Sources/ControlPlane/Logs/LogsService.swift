@@ -34,7 +34,10 @@ struct LogsService: HandlerService {
         },
         "DeleteRetentionPolicy": { service, input in try await service.change(input) { $0?.retentionDays = nil } },
         "AssociateKmsKey": { service, input in
-            let key = try await service.masterKey(input)
+            // Removing the key takes another permission.
+            guard let key = try await service.masterKey(input) else {
+                throw AWSError.invalidValue("kmsKeyId must name a customer managed key.")
+            }
             return try await service.change(input) { $0?.masterKey = key }
         },
         "DisassociateKmsKey": { service, input in try await service.change(input) { $0?.masterKey = nil } },

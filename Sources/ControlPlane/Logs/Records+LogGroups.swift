@@ -50,10 +50,10 @@ extension EngineLog {
     private func begins(_ line: ArraySlice<UInt8>, after last: ArraySlice<UInt8>) -> Bool {
         switch self {
         case .postgresql, .error: return !line.starts(with: "\t".utf8)
-        // An entry starts with a timestamp, which is omitted if it is unchanged.
+        // An entry starts with a timestamp, which MariaDB omits if it is unchanged.
         case .general:
             return line.starts(with: "\t\t".utf8)
-                || String(decoding: line.prefix(9), as: UTF8.self).contains(/^\d{6} [ \d]\d/)
+                || String(decoding: line.prefix(11), as: UTF8.self).contains(/^(\d{6} [ \d]\d|\d{4}-\d\d-\d\dT)/)
         case .slowQuery:
             let time = "# Time:".utf8
             return line.starts(with: time) || (line.starts(with: "# User@Host:".utf8) && !last.starts(with: time))

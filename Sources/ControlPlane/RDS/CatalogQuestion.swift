@@ -5,7 +5,7 @@ internal import Engines
 /// The query that lists an engine's parameters, and the interpretation of its rows.
 struct CatalogQuestion {
     /// Incremented when the interpretation of the rows changes, so that engines are queried again.
-    static let revision = 5
+    static let revision = 6
 
     let kind: EngineKind
     /// Whether the engine is given `MariaTimeZones`.
@@ -91,12 +91,17 @@ struct CatalogQuestion {
         // The engine adapter rejects settings that durability depends on, whatever their value.
         let isModifiable =
             (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil && !Self.isPrivileged(name.lowercased())
+            && !Self.harmful.contains(name)
         return ParameterCatalogRecord.Parameter(
             name: name, value: value, dataType: type, allowed: allowed, isDynamic: isDynamic,
             isModifiable: isModifiable)
     }
 
     private static let unlikely = "borealis"
+
+    /// With the first, WAL piles up for an archiver that a group cannot name. The second could take another cluster's
+    /// port. With the third, anyone could lock the readers' account.
+    private static let harmful: Set = ["archive_mode", "extra_port", "max_password_errors"]
 
     /// Whether the setting makes the engine run code, use files or trust addresses of its author's choice. Permission
     /// to edit a group must not amount to the engine's privileges.

@@ -23,6 +23,8 @@ struct EventKind: Sendable {
     static let instanceShutDown = EventKind("0004", "availability", "DB instance shutdown.")
     static let instanceRestarted = EventKind("0006", "availability", "DB instance restarted.")
     static let recoveryStarted = EventKind("0020", "recovery", "Recovery of the DB instance has started.")
+    static let recoveryAwaitsZone = EventKind(
+        "0020", "recovery", "\(recoveryStarted.message) It waits for the instance's Availability Zone, which is down.")
     static let recoveryCompleted = EventKind("0021", "recovery", "Recovery of the DB instance is complete.")
     static let classChanging = EventKind(
         "0012", "configuration change", "Applying modification to database instance class.")

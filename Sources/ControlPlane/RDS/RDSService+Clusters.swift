@@ -94,7 +94,8 @@ extension RDSService {
         _ cluster: ClusterRecord, joining global: GlobalClusterRecord? = nil, managesPassword: Bool = false
     ) async throws -> AWSValue {
         guard await !unadoptedNames().clusters.contains(cluster.id) else { throw clusterExists }
-        let joining = GlobalRequest.join(region: account.region, cluster: cluster.id)
+        let asPrimary = [nil, account.region].contains(global?.primary)
+        let joining = GlobalRequest.join(region: account.region, cluster: cluster.id, asPrimary: asPrimary)
         if let global, global.decider != account.region { _ = try await decide(joining, about: global) }
         return try await update { state in
             var record = cluster
@@ -441,7 +442,7 @@ extension RDSService {
     private func rename(_ record: inout ClusterRecord, to id: String, in state: inout DesiredState) throws {
         guard id != record.id else { return }
         guard (try? cluster(id, in: state)) == nil else {
-            throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
+            throw clusterExists
         }
         let old = record.id
         for member in state.members(of: old) { state.instances[member.id]?.cluster = id }

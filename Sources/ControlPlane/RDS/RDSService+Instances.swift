@@ -315,7 +315,7 @@ extension RDSService {
                     throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
                 }
                 state.instances[record.id] = nil
-                state.renameMember(record.id, to: id)
+                state.renameMember(record.id, of: record.cluster, to: id)
                 if id != record.id && record.status == .available { record.status = .renaming }
                 record.id = id
             }

@@ -89,6 +89,11 @@ extension RDSService {
                 )
             }
             state.parameterGroups[group.id] = nil
+            // An engine may still run with its values, and a new group of the same name must not be taken for it.
+            for id in state.instances.keys {
+                state.instances[id]?.applied?.forget(group)
+                state.instances[id]?.given?.forget(group)
+            }
             return [:]
         }
     }

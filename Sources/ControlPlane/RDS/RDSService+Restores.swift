@@ -159,7 +159,8 @@ extension RDSService {
             || found.cluster.hasFormerData == true && state.members(of: found.cluster.id).isEmpty
         guard found.isRetained || hasData && found.cluster.status != .deleting else {
             throw invalidCluster(
-                "The DB cluster \(found.cluster.id) is being deleted, or has no data until a DB instance starts.")
+                "The DB cluster \(found.cluster.id) is being deleted or reseeded, or has no data until a DB instance starts."
+            )
         }
         return found
     }

@@ -49,7 +49,6 @@ package struct RDSService: HandlerService {
 
     var state: DesiredState { keeper.state }
 
-    /// Changes the desired state; the error's shape decides code and status.
     func update<Result: Sendable>(
         _ body: @Sendable (inout DesiredState) throws -> Result
     ) async throws -> Result {

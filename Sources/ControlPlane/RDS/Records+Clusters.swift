@@ -52,7 +52,7 @@ package struct ClusterRecord: StateRecord {
     package var writer: String?
     /// The latest failover whose start has been recorded as an event.
     package var failover: FailoverNote?
-    /// A failover that was asked for and has not begun.
+    /// A failover that was asked for, until it is complete or given up.
     package var failoverWish: FailoverRequest?
     /// Set while the status is `upgrading`.
     package var upgrade: Upgrade?
@@ -157,6 +157,12 @@ package struct InstanceRecord: StateRecord {
         package var generation: Int?
         /// Parameters whose reset waits for the next start, each with the level of the group in which it was reset.
         package var pendingResets: [String: ParameterGroupRecord.Level]?
+
+        /// Replaces the name of a deleted group with one that no group can have.
+        mutating func forget(_ group: ParameterGroupRecord) {
+            let name = group.level == .cluster ? \Self.clusterGroup : \Self.instanceGroup
+            if self[keyPath: name] == group.name { self[keyPath: name] = "" }
+        }
     }
 
     package var id: String

@@ -33,12 +33,12 @@ package struct ClusterEndpointRecord: StateRecord {
 }
 
 extension DesiredState {
-    /// Updates the endpoints' member lists when an instance is renamed.
-    mutating func renameMember(_ old: String, to new: String) {
-        for endpoint in endpoints.values {
-            func renamed(_ names: [String]) -> [String] { names.map { $0 == old ? new : $0 } }
-            endpoints[endpoint.id]?.members = renamed(endpoint.members)
-            endpoints[endpoint.id]?.excluded = renamed(endpoint.excluded)
+    /// Updates the member lists of a cluster's endpoints when one of its instances is renamed. Another cluster's lists
+    /// may have the name too, from an instance that it has deleted.
+    mutating func renameMember(_ old: String, of cluster: String, to new: String) {
+        for endpoint in endpoints.values where endpoint.cluster == cluster {
+            endpoints[endpoint.id]?.members.rename(old, to: new)
+            endpoints[endpoint.id]?.excluded.rename(old, to: new)
         }
         renameSource("db-instance", from: old, to: new)
         tellEndpoints(of: new)
@@ -56,8 +56,15 @@ extension DesiredState {
     /// Updates event subscriptions when a source is renamed. A deleted source stays in their lists, as at AWS.
     mutating func renameSource(_ type: String, from old: String, to new: String) {
         for subscription in subscriptions.values where subscription.sourceType == type {
-            let sources = subscription.sources.map { $0 == old ? new : $0 }
-            subscriptions[subscription.id]?.sources = sources
+            subscriptions[subscription.id]?.sources.rename(old, to: new)
         }
+    }
+}
+
+extension [String] {
+    /// `new` may be listed already, as the name of a deleted resource.
+    fileprivate mutating func rename(_ old: String, to new: String) {
+        guard old != new, contains(old) else { return }
+        self = filter { $0 != new }.map { $0 == old ? new : $0 }
     }
 }

@@ -57,8 +57,11 @@ extension DesiredState {
     /// Records a recurring event at most once every `troubleSeconds`.
     mutating func noteTrouble(_ kind: EventKind, cluster: ClusterRecord, account: Account) {
         let since = Timestamp.now.seconds - Self.troubleSeconds
+        // Events share numbers, and the reason after the colon may change with every attempt.
+        let subject = kind.message.prefix { $0 != ":" }
         let isKnown = events.values.contains {
-            $0.event == kind.id && $0.source == cluster.id && $0.date.seconds > since
+            $0.source == cluster.id && $0.message.hasPrefix(subject) && $0.date.seconds > since
+                && $0.date >= cluster.created
         }
         if !isKnown { note(kind, cluster: cluster, account: account) }
     }

@@ -21,7 +21,7 @@ package struct ParameterGroupRecord: StateRecord {
 
     package var id: String { Self.id(level, name) }
     package static func id(_ level: Level, _ name: String) -> String { "\(level.rawValue)/\(name)" }
-    package var isDefault: Bool { name.hasPrefix("default.") }
+    package var isDefault: Bool { EngineOffer.isDefaultGroup(name) }
 }
 
 /// An engine's parameters, as reported by the installed engine.

@@ -116,8 +116,12 @@ extension DesiredState {
 
     /// Whether a snapshot or another cluster is being created from this cluster, which must exist until that is done.
     func isInUse(_ cluster: ClusterRecord) -> Bool {
-        snapshots.values.contains { $0.status == .creating && $0.cluster.planeID == cluster.planeID }
-            || isRestoringBackups(of: cluster.planeID)
+        // A copy of a manual snapshot needs no cluster, and another may have the name by now.
+        let isSnapshotted = snapshots.values.contains { snapshot in
+            snapshot.status == .creating
+                && snapshot.origin.map { $0.source == cluster.planeID } ?? (snapshot.cluster.planeID == cluster.planeID)
+        }
+        return isSnapshotted || isRestoringBackups(of: cluster.planeID)
     }
 
     /// Whether a cluster is being restored or cloned from `source`.

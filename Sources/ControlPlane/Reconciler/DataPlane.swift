@@ -99,7 +99,7 @@ package protocol DataPlane: KeyPlane {
     /// if `target` is already the writer. Throws, with the reason, if no reader can be promoted.
     ///
     /// The data plane fails over automatically when the writer is lost, even if the control plane is down.
-    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>, reason: String) async throws
+    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>) async throws
     /// Why a new writer could not attach its volume, if the storage nodes are known to lack a write quorum.
     func quorumObstacle() async -> String?
     /// Creates or updates a custom endpoint and returns its address.

@@ -71,18 +71,13 @@ package struct ObservedCluster: Sendable {
         package var number: Int
         package var from: String
         package var to: String
-        package var reason: String
-        /// Whether the failover was requested.
-        package var isPlanned: Bool
         /// Whether the new writer has since accepted connections or been removed.
         package var isComplete: Bool
 
-        package init(number: Int, from: String, to: String, reason: String, isPlanned: Bool, isComplete: Bool) {
+        package init(number: Int, from: String, to: String, isComplete: Bool) {
             self.number = number
             self.from = from
             self.to = to
-            self.reason = reason
-            self.isPlanned = isPlanned
             self.isComplete = isComplete
         }
     }

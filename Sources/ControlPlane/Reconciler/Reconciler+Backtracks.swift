@@ -8,7 +8,7 @@ extension Reconciler {
     /// Advances a backtracking cluster by one step.
     func goBack(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
         guard let backtrack = keeper.state.backtrack(of: cluster) else {
-            return try await settle(cluster, .available, nil) { _ in }
+            return try await settle(cluster, .available)
         }
         guard backtrack.from != nil else { return goBackAside(cluster, backtrack) }
         guard found?.isInService == true else { return }

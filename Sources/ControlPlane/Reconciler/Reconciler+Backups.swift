@@ -21,7 +21,7 @@ extension Reconciler {
     private func followBackups() async throws {
         let found = try await plane.backups()
         let offers = offers
-        try await keeper.update { $0.compare(with: found, offers, account) }
+        try await keeper.update { $0.mirror(found, offers, account) }
         for snapshot in keeper.state.snapshots.values.sorted(by: { $0.id < $1.id }) {
             if snapshot.status == .creating, found.damagedSnapshots.contains(snapshot.planeID) {
                 try await keeper.update { $0.snapshots[snapshot.id]?.takeAnotherName() }
@@ -107,7 +107,7 @@ extension SnapshotRecord {
 
 extension DesiredState {
     /// Imports the clusters' restore windows, and the snapshots that `borealis backup` has created or deleted.
-    fileprivate mutating func compare(with found: ObservedBackups, _ offers: [EngineOffer], _ account: Account) {
+    fileprivate mutating func mirror(_ found: ObservedBackups, _ offers: [EngineOffer], _ account: Account) {
         for cluster in clusters.values {
             noteBacktrackWindow(of: cluster.id, from: found.backtrackFrom[cluster.planeID], account)
         }

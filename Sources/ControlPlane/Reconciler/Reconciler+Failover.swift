@@ -10,7 +10,7 @@ extension Reconciler {
     /// A requested failover fails if it has not begun within this time.
     private static let beginSecondsMax: Int64 = 60
 
-    /// Hands a failover that was asked for to the data plane, once.
+    /// Hands a failover that was asked for to the data plane, until that reports it.
     func failOver(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
         guard let request = cluster.failoverWish, let found else { return }
         // Once the new failover number is observed, `follow` does the rest.
@@ -18,7 +18,7 @@ extension Reconciler {
         let members = keeper.state.members(of: cluster.id)
         // The last instances need no successor.
         if members.allSatisfy({ $0.status == .deleting }) {
-            return try await settle(cluster, .available, nil) { $0.failoverWish = nil }
+            return try await settle(cluster, .available) { $0.failoverWish = nil }
         }
         do {
             // The data plane knows the readers' health, but may not have heard of a deletion, reboot or new tier yet.
@@ -27,7 +27,7 @@ extension Reconciler {
             }
             let avoided = Set(members.filter { $0.status != .available }.map(\.planeID))
             try await plane.failover(
-                cluster: cluster.planeID, to: request.target, avoiding: avoided, reason: "requested")
+                cluster: cluster.planeID, to: request.target, avoiding: avoided)
             crash.pass("failover-asked")
         } catch {
             guard Timestamp.now.seconds - request.asked.seconds > Self.beginSecondsMax else { throw error }

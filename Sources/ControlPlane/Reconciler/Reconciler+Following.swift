@@ -21,7 +21,7 @@ extension Reconciler {
                 state.endpoints[endpoint.id]?.host = host ?? endpoint.host
             }
             state.noteFailover(of: record, found, account)
-            if let offer { state.compare(with: found, record, offer, account) }
+            if let offer { state.mirrorInstances(of: found, record, offer, account) }
             for instance in found.instances { state.follow(instance, downZones: found.downZones, account) }
         }
     }
@@ -88,7 +88,7 @@ extension DesiredState {
         for event in events { note(event, instance: instance, account: account) }
     }
 
-    /// Records the recovery of an engine that exited unexpectedly, and its restart as a new process.
+    /// Records the recovery of an engine that exited unexpectedly or lost its zone, and its restart as a new process.
     private mutating func noteRestart(
         of instance: InstanceRecord, _ found: ObservedCluster.Instance, _ account: Account
     ) {
@@ -96,10 +96,11 @@ extension DesiredState {
         guard let current = instances[instance.id], current.status == .available else { return }
         let isNew = found.isAvailable && found.enginePID != nil && found.enginePID != current.enginePID
         // Also report an engine that exited and recovered between two observations.
-        let isLost = found.endedByItself && current.enginePID != nil && (isNew || !found.isAvailable)
-        if isLost && current.isRecovering != true {
+        let hasExited = found.endedByItself && (isNew || !found.isAvailable)
+        let isCutOff = current.isZoneDown == true && !found.isAvailable
+        if hasExited || isCutOff, current.enginePID != nil, current.isRecovering != true {
             instances[instance.id]?.isRecovering = true
-            note(.recoveryStarted, instance: current, account: account)
+            note(isCutOff ? .recoveryAwaitsZone : .recoveryStarted, instance: current, account: account)
         }
         guard found.isAvailable else { return }
         if instances[instance.id]?.isRecovering == true {
@@ -112,15 +113,15 @@ extension DesiredState {
     }
 
     /// Mirrors instances that were added or removed with `borealis instance`.
-    fileprivate mutating func compare(
-        with found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
+    fileprivate mutating func mirrorInstances(
+        of found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
     ) {
         guard cluster.status != .creating else { return }
         let known = members(of: cluster.id)
         // One that holds up a deletion is only listed: its cluster may be a newer one of the same name.
         let added = [.available, .stopping, .deleting].contains(cluster.status) ? found.instanceIDs : []
         for id in added where instances[id] == nil && !known.contains(where: { $0.planeID == id }) {
-            instances[id] = Reconciler.record(of: id, found, cluster, offer, account)
+            instances[id] = InstanceRecord(adopting: id, found, cluster, offer, account)
             // `StopDBCluster` did not know it yet.
             if cluster.status == .stopping { instances[id]?.status = .stopping }
             tellEndpoints(of: id)

@@ -39,7 +39,7 @@ extension Reconciler {
             try await keepInSync(instance, cluster, found)
             // An engine may first read a setting when it restarts after a crash or a pause.
             if cluster.status == .available { try await judgeFailure(of: instance, found?.instance(instance.planeID)) }
-        case .renaming: try await settle(instance, .available, nil) { _ in }
+        case .renaming: try await settle(instance, .available)
         case .stopping:
             // Readers stop first.
             guard !isWriter(instance, cluster) || others(of: instance).allSatisfy({ $0.status == .stopped }) else {
@@ -48,7 +48,7 @@ extension Reconciler {
             try await plane.ensureInstance(spec(instance, cluster, isRunning: false))
             crash.pass("instance-stopped")
             guard let found, found.instance(instance.planeID).map({ $0.phase == .stopped }) ?? true else { return }
-            try await settle(instance, .stopped, .instanceStopped) { _ in }
+            try await settle(instance, .stopped, .instanceStopped)
         case .deleting: try await remove(instance, cluster, found)
         case .stopped, .resettingMasterCredentials, .failingOver, .backtracking, .upgrading: break
         }
@@ -100,7 +100,7 @@ extension Reconciler {
         guard try await isQuiet(instance, cluster, found) else { return }
         try await plane.removeInstance(instance.planeID, awaitsActivity: awaitsActivity(of: instance, in: cluster))
         crash.pass("instance-removed")
-        looked[instance.id] = nil
+        drainChecks[instance.id] = nil
         guard found?.instanceIDs.contains(instance.planeID) != true else { return }
         try await keeper.update { state in
             guard state.instances.removeValue(forKey: instance.id) != nil else { return }
@@ -118,8 +118,8 @@ extension Reconciler {
             let asked = instance.deleted, Timestamp.now.seconds - asked.seconds < Self.graceSecondsMax,
             let session = session(cluster, running)
         else { return true }
-        if let last = looked[instance.id], last.duration(to: .now) < Self.graceInterval { return false }
-        looked[instance.id] = .now
+        if let last = drainChecks[instance.id], last.duration(to: .now) < Self.graceInterval { return false }
+        drainChecks[instance.id] = .now
         try await plane.retireInstance(instance.planeID)
         // A reader that does not respond counts as drained.
         return try await Blocking.run { ((try? session.runningStatements()) ?? 0) == 0 }
@@ -134,7 +134,7 @@ extension Reconciler {
         // The data plane would refuse, and hold up the pass each time while it waits for the nodes.
         guard await plane.quorumObstacle() == nil else { return }
         let request = ClusterRecord.FailoverRequest(target: nil, after: found.failover?.number ?? 0, asked: .now)
-        try await settle(cluster, .failingOver, nil) { $0.failoverWish = request }
+        try await settle(cluster, .failingOver) { $0.failoverWish = request }
     }
 
     private func bringUp(_ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
@@ -152,7 +152,7 @@ extension Reconciler {
         // MariaDB rejects our login if a user has changed the password in SQL. Ignore that error here: the cluster's
         // step retries.
         if running.role == .writer, cluster.password != nil, (try? await givePassword(of: cluster, session)) != nil {
-            try await settle(cluster, cluster.status, nil) { $0.password = nil }
+            try await settle(cluster, cluster.status) { $0.password = nil }
             // The next pass sees a URL with the new password.
             return
         }
@@ -221,7 +221,7 @@ extension Reconciler {
         guard found.enginePID == nil, found.phase != .preparing,
             Timestamp.now.seconds - since.seconds > Self.failingSecondsMax
         else { return }
-        try await settle(instance, .incompatibleParameters, .incompatibleParameters(reason)) { _ in }
+        try await settle(instance, .incompatibleParameters, .incompatibleParameters(reason))
     }
 
     /// Gives a running engine the changes that it can take without a restart. A paused instance gets them too, or the
@@ -245,7 +245,7 @@ extension Reconciler {
         let replaced: Set<String>? = instance.generation > 0 ? nil : settings.changesNow
         try await plane.configureInstance(instance.planeID, settings: given, replacing: replaced)
         crash.pass("instance-configured")
-        try await settle(instance, .available, nil) { $0.applied?.settings = given }
+        try await settle(instance, .available) { $0.applied?.settings = given }
     }
 
     /// Queries an engine for its parameter catalog once and stores the result.
@@ -262,8 +262,8 @@ extension Reconciler {
     }
 
     private func settle(
-        _ instance: InstanceRecord, _ status: ResourceStatus, _ event: EventKind?,
-        _ change: @Sendable (inout InstanceRecord) -> Void
+        _ instance: InstanceRecord, _ status: ResourceStatus, _ event: EventKind? = nil,
+        change: @Sendable (inout InstanceRecord) -> Void = { _ in }
     ) async throws {
         try await keeper.update { state in
             guard var record = state.instances[instance.id], record.status == instance.status,

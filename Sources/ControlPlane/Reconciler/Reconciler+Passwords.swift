@@ -11,7 +11,7 @@ extension Reconciler {
         // password, so the new one stays in the record until there is a writer.
         guard cluster.password != nil, members.contains(where: { $0.status != .incompatibleParameters }) else {
             try await keeper.update { $0.publishPassword(of: cluster) }
-            return try await settle(cluster, .available, .credentialsReset) { _ in }
+            return try await settle(cluster, .available, .credentialsReset)
         }
         try await changePassword(of: cluster, members, found, .credentialsReset)
     }

@@ -7,7 +7,7 @@ internal import Engines
 extension Reconciler {
     /// Advances an upgrading cluster by one step.
     func upgrade(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
-        guard let upgrade = cluster.upgrade else { return try await settle(cluster, .available, nil) { _ in } }
+        guard let upgrade = cluster.upgrade else { return try await settle(cluster, .available) }
         guard let found, found.upgradeID == upgrade.id else { return upgradeAside(cluster, upgrade) }
         guard found.isInService else { return }
         try await end(upgrade, of: cluster, failure: found.upgradeFailure)

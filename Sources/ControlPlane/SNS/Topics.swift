@@ -2,6 +2,7 @@
 
 internal import Files
 internal import Foundation
+internal import NIOSSL
 
 /// Routes that the operator configures for SNS topics, in addition to their subscribers. Each topic can have one HTTP
 /// address, which needs no confirmation.
@@ -19,6 +20,12 @@ package struct Topics: Codable, Sendable, Equatable {
             self.arn = arn
             self.url = url
             self.authority = authority
+        }
+
+        /// - Throws: if `authority` holds no certificates, so that every delivery would fail
+        package func checkAuthority() throws {
+            guard let authority, (try? NIOSSLCertificate.fromPEMFile(authority))?.isEmpty != false else { return }
+            throw ControlError("cannot read certificates from \(authority)", remedy: "specify a file in PEM format")
         }
     }
 

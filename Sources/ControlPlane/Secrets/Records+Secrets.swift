@@ -78,9 +78,13 @@ extension DesiredState {
         secrets.values.first { $0.arn(account) == arn }
     }
 
+    func expiredSecrets(now: Timestamp) -> [SecretRecord] {
+        secrets.values.filter { $0.deletion.map { $0 <= now } ?? false }
+    }
+
     /// Removes the secrets whose deletion time has passed.
     mutating func forgetSecrets(now: Timestamp) {
-        for secret in secrets.values where secret.deletion.map({ $0 <= now }) ?? false { secrets[secret.id] = nil }
+        for secret in expiredSecrets(now: now) { secrets[secret.id] = nil }
     }
 }
 

@@ -41,12 +41,13 @@ package final class SealedStore: Sendable {
         fileprivate let group: String
         fileprivate let master: String
         fileprivate let sealed: Data
-        fileprivate var key = Data()
+        fileprivate var key = Result<Data, KeyRefusal>.success(Data())
 
+        /// - Throws: `KeyRefusal` if the chunk's master key is unusable
         package func value<Value: Decodable>() throws -> Value {
             let context = SealedStore.context(Series(series, of: group), position.time)
             let packed = try AES.GCM.open(
-                AES.GCM.SealedBox(combined: sealed), using: SymmetricKey(data: key), authenticating: context)
+                AES.GCM.SealedBox(combined: sealed), using: SymmetricKey(data: key.get()), authenticating: context)
             return try JSONDecoder().decode(Value.self, from: Gzip.unpack(packed, bytesMax: bytes + 1) ?? Data())
         }
     }
@@ -119,7 +120,7 @@ package final class SealedStore: Sendable {
             let sql = "DELETE FROM chunk WHERE grp = ? AND series = ? AND time = ? AND master = ? RETURNING *"
             var old = try Row.fetchAll(db, sql: sql, arguments: [series.group, series.name, time, master])
                 .first.map(Self.chunk)
-            old?.key = key
+            old?.key = .success(key)
             // A damaged chunk must not block later updates.
             try Self.insert(change(try? old?.value()), in: series, at: time, master, key, db)
         }
@@ -181,7 +182,6 @@ package final class SealedStore: Sendable {
     /// - Parameters:
     ///   - series: nil for all series of the group
     ///   - start: the position to start at, inclusive
-    /// - Throws: `KeyRefusal` if a chunk's master key is unusable
     package func chunks(
         of group: String, series: [String]? = nil, in times: Range<Int64>, from start: Position? = nil,
         isBackward: Bool = false, limit: Int = .max
@@ -200,7 +200,11 @@ package final class SealedStore: Sendable {
             return try Row.fetchAll(db, sql: sql, arguments: arguments).map(Self.chunk)
         }
         for master in Set(found.map(\.master)) {
-            let key = try await dataKey(under: master)
+            let key: Result<Data, KeyRefusal>
+            // The caller may stop before it gets to the chunks under a former key.
+            do { key = .success(try await dataKey(under: master)) } catch let refusal as KeyRefusal {
+                key = .failure(refusal)
+            }
             for index in found.indices where found[index].master == master { found[index].key = key }
         }
         return found

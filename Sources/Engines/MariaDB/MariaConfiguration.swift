@@ -351,7 +351,7 @@ package struct MariaConfiguration: Sendable {
     private static let filters = [
         "slave_skip_errors", "slave_exec_mode", "replicate_do_db", "replicate_do_table", "replicate_wild_do_table",
         "replicate_ignore_db", "replicate_ignore_table", "replicate_wild_ignore_table", "replicate_rewrite_db",
-        "replicate_events_marked_for_skip",
+        "replicate_events_marked_for_skip", "slave_run_triggers_for_rbr",
     ]
 
     /// These are complete names, even though they are prefixes of the log file options.
@@ -430,8 +430,10 @@ package struct MariaConfiguration: Sendable {
         return setting.value.isEmpty ? "--\(name)" : "--\(name)=\(setting.value)"
     }
 
-    /// Variables whose option has another name.
-    private static let optionNames = ["time_zone": "default_time_zone", "tx_isolation": "transaction_isolation"]
+    /// Variables whose option has another name. `plugin_load` would drop the instance's own plugins.
+    private static let optionNames = [
+        "time_zone": "default_time_zone", "tx_isolation": "transaction_isolation", "plugin_load": "plugin_load_add",
+    ]
 
     /// The text of my.cnf.
     package func file(local: [(name: String, value: String)]) -> String {
@@ -443,9 +445,11 @@ package struct MariaConfiguration: Sendable {
         lines += ["", "# Given on the command line as well, so that no other file can change them."]
         lines += pinnedSettings.flatMap(Self.lines)
         lines += ["", "# Chosen for a log-structured volume."]
-        let pinned = Set(pinnedSettings.map(\.name))
         let overrides = overrides.filter { isSettable($0.key) }
-        for setting in defaultSettings where overrides[setting.name] == nil && !pinned.contains(setting.name) {
+        var given = Set(pinnedSettings.map(\.name)).union(overrides.keys)
+        // MySQL 8.0 ignores the days if it has seconds too.
+        if given.contains("expire_logs_days") { given.insert("binlog_expire_logs_seconds") }
+        for setting in defaultSettings where !given.contains(setting.name) {
             lines += Self.lines(setting)
         }
         lines += ["", "# Requested with --set."]
@@ -472,7 +476,9 @@ package struct MariaConfiguration: Sendable {
     package func statements(after old: [String: String]) -> [String] {
         Set(old.keys).union(overrides.keys).sorted().compactMap { name in
             guard old[name] != overrides[name], isSettable(name), MariaVariables.isDynamic(name) else { return nil }
-            let value = overrides[name] ?? defaultSettings.first { $0.name == name }?.value
+            // The binlog may still be on for readers that are gone.
+            let value =
+                overrides[name] ?? (defaultSettings + Self.sharedBinlogSettings).first { $0.name == name }?.value
             // Before MariaDB 11.1, only the option has MySQL's name.
             let variable = flavour == .mariadb && name == "transaction_isolation" ? "tx_isolation" : name
             return MariaVariables.statement(setting: variable, to: value)

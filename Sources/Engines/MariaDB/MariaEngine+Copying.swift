@@ -21,7 +21,9 @@ extension MariaEngine {
     func copying(from source: ReplicationSource?, _ mount: EngineMount) throws -> Launch {
         guard let volume = source?.volume else { throw EngineError.sourceUnknown }
         try writeOwn("Authorization: \(volume.authorization)\n", to: copyHeaderFile)
-        let arguments = ["--cacert", sourceAuthority, "--header", "@\(copyHeaderFile)", "--url", volume.url]
+        // Without --capath, curl would trust the system's authorities too.
+        let trust = ["--cacert", sourceAuthority, "--capath", "/dev/null"]
+        let arguments = trust + ["--header", "@\(copyHeaderFile)", "--url", volume.url]
         return base(
             "/bin/bash", mount, arguments: ["-c", Self.copyScript, mount.root] + arguments, output: creationLogFile)
     }

@@ -107,7 +107,7 @@ final class MariaLink: EngineLink {
     /// Recovery is bounded by the size of the redo log.
     func settle() throws {}
 
-    func lead(isDetached: Bool) throws -> Promotion { try secondary.lead() }
+    func lead(_ replication: ReplicationSettings) throws -> Promotion { try secondary.lead() }
 
     func follow(_ settings: ReplicationSettings) throws {
         guard let source = settings.source else { return }

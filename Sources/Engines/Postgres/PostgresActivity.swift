@@ -189,6 +189,8 @@ struct PostgresActivity: ActivityReader {
         }
         if message.hasPrefix("connection authenticated: ") {
             sessions[event.session]?.identity = Self.identity(in: message)
+            // A client can reach the local socket through dblink, but needs a password there.
+            if sessions[event.session]?.identity != nil { sessions[event.session]?.isOwn = false }
             return
         }
         // Only what comes first can be trusted: the application's name is the client's to choose.
@@ -247,7 +249,7 @@ struct PostgresActivity: ActivityReader {
     /// - Parameter isLast: whether the session ends with this error
     private mutating func noteFailure(_ event: ActivityEvent, isLast: Bool) {
         // Errors outside a known session are the server's own.
-        guard let session = sessions[event.session], !session.isOwn else { return }
+        guard let session = sessions[event.session], !session.isOwn || event.exitCode == "28P01" else { return }
         var event = identified(event)
         event.parameters = []
         if isLast && !session.hasBegun {

@@ -41,6 +41,6 @@ extension PostgresEngine {
         "COPY (VALUES (''), ('\(line)')) TO PROGRAM 'cat >>postgresql.auto.conf'"
     }
 
-    var isDetached: Bool { settings.replication?.isDetached == true }
+    var isDetached: Bool { settings.replication?.detachedFrom != nil }
     var partingFile: String { "\(settings.directory)/parting.sql" }
 }

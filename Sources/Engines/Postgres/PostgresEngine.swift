@@ -266,12 +266,12 @@ package struct PostgresEngine: EngineAdapter {
         let data = "\(mount.root)/\(dataDirectory)"
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         let isCopy = !statements.isEmpty || settings.isPassive == true
-        let standing =
-            isCopy ? "copy" : isDetached ? "detached" : settings.replication?.isPrimary != nil ? "global" : ""
+        let standing: PostgresStartScript.Standing =
+            isCopy ? .copy : isDetached ? .detached : settings.replication?.isPrimary != nil ? .global : .ordinary
         var arguments = [
-            "-c", PostgresStartScript.text(isAudited: isAudited), data, settings.binaries,
-            limits.joined(separator: " "), standing == "detached" ? partingFile : statements,
-            configuration.resetsAlterSystem ? "reset" : "", standing, "-D", data,
+            "-c", PostgresStartScript.text(isAudited: isAudited, settings.replication), data, settings.binaries,
+            limits.joined(separator: " "), standing == .detached ? partingFile : statements,
+            configuration.resetsAlterSystem ? "reset" : "", standing.rawValue, "-D", data,
         ]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }
         return base("/bin/sh", mount, arguments: arguments, output: logFile)

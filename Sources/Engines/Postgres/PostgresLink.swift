@@ -113,10 +113,21 @@ package final class PostgresLink: EngineLink {
     package func settle() throws { try query("CHECKPOINT") }
 
     /// A promotion first replays the remaining WAL, which `max_standby_streaming_delay` may let a query block for ever.
-    package func lead(isDetached: Bool) throws -> Promotion {
-        guard try query("SELECT pg_is_in_recovery()") == ["t"] else { return .done }
-        let hasMark = "SELECT size IS NOT NULL FROM pg_stat_file('\(PostgresStartScript.secondaryMark)', true)"
-        if isDetached, try query(hasMark) == ["t"] { return .needsRestart }
+    package func lead(_ replication: ReplicationSettings) throws -> Promotion {
+        let facts = try query("SELECT pg_is_in_recovery(), current_setting('is_superuser')")
+        func exists(_ file: String) throws -> Bool {
+            try query("SELECT size IS NOT NULL FROM pg_stat_file('\(file)', true)") == ["t"]
+        }
+        if facts.last == "on" {
+            if let left = replication.detachedFrom.map(PostgresStartScript.mark), try exists(left) {
+                return .needsRestart
+            }
+            // A cluster joins as the primary without a restart.
+            if let joined = replication.globalCluster.map(PostgresStartScript.mark), try !exists(joined) {
+                try query("COPY (SELECT) TO PROGRAM 'cat >\(joined)'")
+            }
+        }
+        guard facts.first == "t" else { return .done }
         try query(
             """
             SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'

@@ -4,28 +4,44 @@
 /// which can only be read through the shim.
 ///
 /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
-/// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` is `global` if the server may have been a
-/// secondary cluster's, `detached` if it was one and left its global cluster, and `copy` if it runs on a copy of the
-/// files. The rest are the server's arguments. `$3` to `$5` may be empty.
+/// single-user mode, `$4` whether to discard ALTER SYSTEM settings, and `$5` the `Standing`. The rest are the server's
+/// arguments. `$3` and `$4` may be empty.
 enum PostgresStartScript {
+    /// Where the server's files come from, which decides how it recovers them.
+    enum Standing: String {
+        case ordinary
+        /// It may have been a secondary cluster's server.
+        case global
+        /// See `GlobalPart.detachedFrom`.
+        case detached
+        /// It runs on a copy of the files.
+        case copy
+    }
+
     /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
     static let awaitsCheckpoint: Int32 = 75
-    /// A file in the data directory of every server that has been a secondary cluster's, until it is detached.
-    static let secondaryMark = "was_secondary"
+
+    /// A file in the data directory of every server that has been in a global cluster, until it is detached from that.
+    /// The id may come from another region.
+    static func mark(ofMember globalCluster: String) -> String {
+        "member_of_" + globalCluster.filter { $0.isASCII && ($0.isLetter || $0.isNumber) }.prefix(64)
+    }
 
     /// - Parameter isAudited: whether to load pgaudit
-    static func text(isAudited: Bool) -> String {
+    static func text(isAudited: Bool, _ replication: ReplicationSettings?) -> String {
+        let (joined, left) = (replication?.globalCluster.map(mark), replication?.detachedFrom.map(mark))
+        let head = ["joined=\(joined ?? "") left=\(left ?? "")", "run() {"]
         let steps = [readControlFile, dropLeftovers, resetSettings, chooseRecovery, chooseLimits, pinRecovery]
-        return (["run() {"] + steps + (isAudited ? [loadAuditing] : []) + [start, "}", main]).joined(separator: "\n")
+        return (head + steps + (isAudited ? [loadAuditing] : []) + [start, "}", main]).joined(separator: "\n")
     }
 
     /// A detached secondary is a copy of a cluster that may still be running, so it must not even briefly use that
     /// cluster's archive or subscriptions. It is therefore promoted in single-user mode, where the statements end them.
     /// That is repeated until it has succeeded once.
     private static let main = """
-        mark=$0/\(secondaryMark)
-        [ "$5" != global ] || [ ! -e "$0/standby.signal" ] || : >"$mark"
+        [ -z "$joined" ] || [ "$5" = copy ] || : >"$0/$joined"
         if [ "$5" = detached ]; then
+            mark=$0/$left
             [ ! -e "$mark" ] || { rm -f "$0/standby.signal" && (run "$@") >/dev/null && rm "$mark"; } || exit
             binaries=$1 limits=$2 reset=$4
             shift 5

@@ -19,8 +19,11 @@ extension LogFile {
         defer { try? file.close() }
         let size = (try? file.seekToEnd()) ?? 0
         // A log that is shorter than `start` has been rotated.
-        try? file.seek(toOffset: max(start <= size ? start : 0, size > 4096 ? size - 4096 : 0))
-        let text = String(decoding: (try? file.read(upToCount: 8192)) ?? Data(), as: UTF8.self)
+        let (first, tail) = (start <= size ? start : 0, size > 4096 ? size - 4096 : 0)
+        try? file.seek(toOffset: max(first, tail))
+        let bytes = (try? file.read(upToCount: 8192)) ?? Data()
+        // The end of a long line may be a client's text, and look like a message of its own.
+        let text = String(decoding: bytes.drop { tail > first && $0 != UInt8(ascii: "\n") }, as: UTF8.self)
         let lines = text.split(separator: "\n").filter { !$0.allSatisfy(\.isWhitespace) }
         // MariaDB logs `ERROR: 1396` for a failed startup statement; PostgreSQL logs `ERROR:  ` for any failed
         // statement.
@@ -34,7 +37,9 @@ extension LogFile {
             signs.contains { line.contains($0) } && !summaries.contains { line.hasSuffix($0) }
         }
         // PostgreSQL prints prompts in single-user mode.
-        guard let line = (telling ?? lines.last)?.replacing("backend> ", with: "") else { return nil }
+        guard let line = (telling ?? lines.last)?.replacing("backend> ", with: "") else {
+            return tail > first ? "a very long line" : nil
+        }
         // It may quote a client that has not logged in, and ends up on a terminal.
         return String(
             line.unicodeScalars.filter { $0 == "\t" || $0.properties.generalCategory != .control }.map(Character.init))

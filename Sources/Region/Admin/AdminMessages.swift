@@ -98,13 +98,16 @@ package struct AdminRequest: Codable, Sendable {
 
     package init(
         _ command: Command, fault: FaultCommand? = nil, volume: VolumeCommand? = nil, node: NodeCommand? = nil,
-        cluster: ClusterCommand? = nil
+        cluster: ClusterCommand? = nil, instance: String? = nil, release: Release? = nil, order: AgentCommand? = nil
     ) {
         self.command = command
         self.fault = fault
         self.volume = volume
         self.node = node
         self.cluster = cluster
+        self.instance = instance
+        self.release = release
+        self.order = order
     }
 }
 
@@ -129,6 +132,8 @@ package struct AdminReply: Codable, Sendable {
     package var instance: String?
     /// Where the writer or the endpoint listens, for `cluster`.
     package var host: String?
+    /// Whether a proxy listens, for `cluster`.
+    package var isListening: Bool?
     package var topology: EndpointTopology?
     package var backups: BackupReport?
     /// The snapshots that a `stop` interrupts.

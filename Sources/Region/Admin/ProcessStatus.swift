@@ -2,6 +2,7 @@
 
 package import StorageNode
 package import VolumeDriver
+internal import VolumeModel
 
 /// The status of one process of the region.
 package struct ProcessStatus: Codable, Sendable {
@@ -85,6 +86,8 @@ package struct WatchFacts: Codable, Sendable, Equatable {
     package var silentMilliseconds: Int?
     /// How many storage nodes answered the driver's last probe. Nil if there was no recent probe.
     package var answeringNodes: Int?
+    /// Nil until the nodes have been probed.
+    var reachesQuorum: Bool? { answeringNodes.map { $0 >= Membership.writeQuorum } }
     /// How long `answeringNodes` has stayed on the same side of the write quorum.
     package var answeringMilliseconds: Int?
     /// Time since that probe began.

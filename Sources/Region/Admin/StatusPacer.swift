@@ -13,7 +13,7 @@ package struct StatusPacer {
 
     /// Blocks for between 50 ms and a second.
     package func pause() {
-        let pause = min(.milliseconds(50) + start.duration(to: .now) / 16, .seconds(1))
+        let pause = min(.milliseconds(50) + start.elapsed / 16, .seconds(1))
         usleep(UInt32(pause / .microseconds(1)))
     }
 }

@@ -68,7 +68,7 @@ package struct StatusReport: Codable, Sendable {
         /// All instances, including those that are not running.
         package var instances: [String]?
         /// The latest failover; omitted if there was none.
-        package var failover: Failover?
+        package var failover: FailoverRecord?
         package var endpoints: [Endpoint]?
         /// Backup retention in days; 0 disables backups.
         package var backupDays: Int?
@@ -110,20 +110,6 @@ package struct StatusReport: Codable, Sendable {
         package var label: String { ClusterChoice.label(id, apiName: apiName) }
 
         package func label(ofInstance id: String) -> String { ClusterChoice.label(id, apiName: instanceAPINames?[id]) }
-    }
-
-    package struct Failover: Codable, Sendable {
-        /// Counts the cluster's failovers, from 1.
-        package var number: Int
-        package var from: String
-        package var to: String
-        package var reason: String
-        /// Whether the failover was requested.
-        package var isPlanned: Bool
-        /// Whether the new writer has accepted connections since.
-        package var isComplete: Bool
-        /// From the decision to the first accepted connection; left out until then.
-        package var milliseconds: Int?
     }
 
     /// A stable address that routes to a serving instance as instances come and go.

@@ -23,6 +23,8 @@ package struct BackupCheck {
         package var isLatestAffected = false
     }
 
+    private static let unknown = "(unknown)"
+
     private let catalog: BackupCatalog
     private let keys: LocalKeyring
 
@@ -37,30 +39,44 @@ package struct BackupCheck {
     ///   - progress: called with a cluster and the number of bytes read of its volume
     /// - Throws: if there is nothing to check, or the store's catalog cannot be read
     package func run(cluster: String?, staging: String, progress: (String, UInt64) -> Void) throws -> [Volume] {
-        let snapshots = Dictionary(grouping: try catalog.snapshots(), by: \.volume)
+        // A damaged document must not hide the state of the other backups.
+        var unreadable = Volume(cluster: Self.unknown, volume: Self.unknown, restorePoints: 0, snapshots: [])
+        let readable = try catalog.snapshots { unreadable.problems[BackupCatalog.name(snapshot: $0)] = "\($1)" }
+        let snapshots = Dictionary(grouping: readable, by: \.volume)
         let withPoints = cluster == nil ? try catalog.volumesWithPoints() : []
         let names = Set(try withPoints.union(catalog.volumes()).map { "\($0)" }).union(snapshots.keys)
         var results: [Volume] = []
         for id in names.sorted().compactMap({ VolumeID(text: $0) }) {
-            let note = try catalog.note(of: id)
-            // Some may have been deleted while earlier volumes were read.
-            let own = try snapshots["\(id)", default: []].filter { try catalog.snapshot($0.name) == $0 }
-            guard let named = note ?? own.first?.cluster else {
-                // Only the lost note could tell whose restore points these are.
-                if cluster == nil, try !catalog.points(of: id).isEmpty {
-                    results.append(try check(id, of: "(unknown)", nil, [], staging) { _ in })
+            do {
+                if let result = try check(id, snapshots["\(id)"] ?? [], ifOf: cluster, staging, progress) {
+                    results.append(result)
                 }
-                continue
-            }
-            if let cluster, !ClusterChoice.isName(cluster, of: named.cluster, apiName: named.apiName) { continue }
-            results.append(try check(id, of: named.cluster, note, own, staging) { progress(named.cluster, $0) })
+            } catch let error as ObjectStoreError where error.isDamage { unreadable.problems["\(id)"] = "\(error)" }
         }
+        if !unreadable.problems.isEmpty { results.append(unreadable) }
         guard results.contains(where: { $0.restorePoints > 0 || !$0.problems.isEmpty }) else {
             throw RegionError(
                 "there are no backups\(cluster.map { " of \($0)" } ?? "") in \(catalog.store.address)",
                 remedy: "see `borealis backup list`")
         }
         return results
+    }
+
+    /// - Returns: nil if the volume is not `cluster`'s, or has nothing left to check
+    private func check(
+        _ id: VolumeID, _ snapshots: [Snapshot], ifOf cluster: String?, _ staging: String,
+        _ progress: (String, UInt64) -> Void
+    ) throws -> Volume? {
+        let note = try catalog.note(of: id)
+        // Some may have been deleted while earlier volumes were read.
+        let own = try snapshots.filter { try catalog.snapshot($0.name) == $0 }
+        guard let named = note ?? own.first?.cluster else {
+            // Only the lost note could tell whose restore points these are.
+            guard cluster == nil, try !catalog.points(of: id).isEmpty else { return nil }
+            return try check(id, of: Self.unknown, nil, [], staging) { _ in }
+        }
+        if let cluster, !ClusterChoice.isName(cluster, of: named.cluster, apiName: named.apiName) { return nil }
+        return try check(id, of: named.cluster, note, own, staging) { progress(named.cluster, $0) }
     }
 
     private func check(

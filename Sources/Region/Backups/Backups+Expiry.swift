@@ -83,6 +83,10 @@ extension Backups {
                 known.trouble = "\(store.lackOfRoom)"
                 known.next = .now + Self.pauseWithoutRoom
             }
+            // No later backup would resume from those uploads.
+            if known.running == 0, known.trouble != nil, cluster.backupDays == 0, state.requests.isEmpty {
+                known.backup = nil
+            }
             state.volumes[cluster.volume] = known
             return known
         }

@@ -309,7 +309,7 @@ final class Backups: Sendable {
     /// Verifies the object store's identity. An unmounted disk looks like an empty directory: backups would go to
     /// another disk, and later ones would lack the objects written there.
     ///
-    /// The store's id is kept in one of its objects and in the metadata. The caller holds `listing`.
+    /// The store's id is kept in one of its objects and in the metadata.
     func recogniseStore() throws {
         let setting = "store \(store.address)"
         let known = try setup.metadata.setting(setting)

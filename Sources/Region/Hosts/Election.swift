@@ -79,8 +79,7 @@ struct Election: Sendable {
         let answer = Mutex(Answer())
 
         func ask(_ line: HostLine, for claim: Succession.Claim) {
-            var request = AdminRequest(.host)
-            request.order = .claim(claim)
+            let request = AdminRequest(.host, order: .claim(claim))
             do {
                 _ = try AdminClient(line).send(request, timeoutSeconds: claimSeconds)
                 answer.withLock { $0.votes += 1 }

@@ -34,7 +34,7 @@ extension HostAgent {
 
         func report(_ zone: String) -> StatusReport.Host {
             StatusReport.Host(
-                zone: zone, silentSeconds: heard.map { $0.duration(to: .now) / .seconds(1) }, trouble: trouble)
+                zone: zone, silentSeconds: heard.map { $0.elapsed / .seconds(1) }, trouble: trouble)
         }
     }
 
@@ -98,7 +98,7 @@ extension HostAgent {
         while standing.withLock({ $0.victory == nil }) {
             usleep(Self.lookMicroseconds)
             let now = ContinuousClock.now
-            let milliseconds = min(Self.lookMillisecondsMax, Int(last.duration(to: now) / .milliseconds(1)))
+            let milliseconds = min(Self.lookMillisecondsMax, last.duration(to: now).inMilliseconds)
             last = now
             guard let term = standing.withLock({ $0.succession.pass(milliseconds: milliseconds) }) else { continue }
             do { try takeOver(in: term) } catch {

@@ -468,7 +468,7 @@ package final class HostAgent: Sendable {
         var report = StatusReport(
             clusters: [], nodes: [], processes: keepers.map { StatusReport.Process($0) },
             layout: Layout.zones.rawValue, directory: directory.path,
-            uptimeSeconds: started.duration(to: .now) / .seconds(1), faults: [],
+            uptimeSeconds: started.elapsed / .seconds(1), faults: [],
             failedDisks: disk.trouble.map { [invitation.zone: "\($0)"] })
         (report.supervisor, report.host) = standing.withLock {
             ($0.succession.term?.address, $0.report(invitation.zone))

@@ -134,8 +134,7 @@ package final class HostLine: Sendable {
 
     /// Asks the host for the version of its metadata.
     private func compare() throws -> (isAhead: Bool, isEmpty: Bool) {
-        var request = AdminRequest(.host)
-        request.order = .report
+        let request = AdminRequest(.host, order: .report)
         let copy = try AdminClient(self).send(request, timeoutSeconds: Self.reportSeconds).copy
         return (try copy.flatMap { try metadata?.supersedes($0) } == false, copy == nil)
     }

@@ -115,8 +115,7 @@ final class RemoteMachine: Machine {
     /// - Parameter files: the files that the command needs
     @discardableResult
     func perform(_ command: AgentCommand, files: Parcel? = nil, timeoutSeconds: Int = 10) throws -> AdminReply {
-        var request = AdminRequest(.host)
-        request.order = command
+        var request = AdminRequest(.host, order: command)
         request.parcel = files
         let reply = try AdminClient(line).send(request, timeoutSeconds: timeoutSeconds)
         take(try reply.required(\.report, "report"), isNew: false)
@@ -126,11 +125,7 @@ final class RemoteMachine: Machine {
     /// Sends heartbeats until `next` returns nil or the host stops answering.
     func tell(_ next: () -> Heartbeat?) throws {
         try AdminClient(line).converse(timeoutSeconds: Self.silenceSeconds) {
-            next().map { heartbeat in
-                var request = AdminRequest(.host)
-                request.order = .heartbeat(heartbeat)
-                return request
-            }
+            next().map { AdminRequest(.host, order: .heartbeat($0)) }
         } answer: { reply in
             take(try reply.required(\.report, "report"), isNew: false)
         }
@@ -166,8 +161,8 @@ final class RemoteMachine: Machine {
     }
 
     func activity(of instance: String, without done: [String]) throws -> [ActivityBatch] {
-        var request = AdminRequest(.activity)
-        (request.instance, request.done) = (instance, done)
+        var request = AdminRequest(.activity, instance: instance)
+        request.done = done
         return try AdminClient(line).send(request, timeoutSeconds: ActivitySpool.fetchSeconds)
             .required(\.activity, "activity")
     }

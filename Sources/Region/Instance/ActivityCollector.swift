@@ -96,7 +96,7 @@ package final class ActivityCollector: Sendable {
         state.withLock { state in
             do {
                 try read(&state)
-                let isQuiet = state.added.map { $0.duration(to: .now) > Self.heartbeatInterval } ?? true
+                let isQuiet = state.added.map { $0.elapsed > Self.heartbeatInterval } ?? true
                 if isQuiet, state.file != nil { try add(Array(#"{"type":"heartbeat"}"#.utf8), &state) }
                 state.trouble = nil
             } catch {

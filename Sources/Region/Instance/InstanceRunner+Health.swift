@@ -78,7 +78,7 @@ extension InstanceRunner {
     /// Only a timeout counts: a probe that fails at once may be this process's fault, such as a lack of descriptors.
     /// Nor would a restart help while storage stalls.
     private func isHung(_ process: ChildProcess, _ found: EngineReadiness, since: ContinuousClock.Instant) -> Bool {
-        guard case .silent = found, since.duration(to: .now) > .milliseconds(Self.probeMilliseconds / 2) else {
+        guard case .silent = found, since.elapsed > .milliseconds(Self.probeMilliseconds / 2) else {
             return false
         }
         return isServing(process) && storageStall == nil
@@ -172,7 +172,7 @@ extension InstanceRunner {
             state.reason = nil
             state.progress = nil
             guard isNew else { return false }
-            if let lost = state.lostAt { state.lastRecovery = Int(lost.duration(to: .now) / .milliseconds(1)) }
+            if let lost = state.lostAt { state.lastRecovery = lost.elapsed.inMilliseconds }
             state.tending.began()
             return true
         }

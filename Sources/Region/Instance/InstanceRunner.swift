@@ -255,7 +255,10 @@ package final class InstanceRunner: Sendable {
     /// - Parameter old: the settings that the engine was started with or last given
     private func tellEngine(changesSince old: EngineSettings) throws {
         guard let process = state.withLock({ $0.enginePid == nil ? nil : $0.process }) else { return }
-        if let reason = engine.restartReason(from: old) {
+        var running = old
+        // What the engine has set up for readers outlasts them.
+        if state.withLock({ $0.tending.beganWithReaders }) { running.replication?.hasReaders = true }
+        if let reason = engine.restartReason(from: running) {
             logger.notice(
                 "restarting the engine for its role in the cluster",
                 metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
@@ -276,7 +279,7 @@ package final class InstanceRunner: Sendable {
         }
     }
 
-    /// Signals the engine and returns. An engine that was still starting is killed if it does not exit soon.
+    /// Signals the engine and returns. It is killed if it does not exit in time, which is soon if it was starting.
     private func shutEngineDown(noting note: (inout State) -> Void) {
         let (process, isStarting) = state.withLock { state in
             note(&state)
@@ -284,9 +287,11 @@ package final class InstanceRunner: Sendable {
         }
         guard let process else { return }
         beginShutdown(of: process)
-        guard isStarting else { return }
-        startThread("deadline") {
-            waitUntil(timeout: .milliseconds(Self.startingMilliseconds)) { process.poll() != nil }
+        let milliseconds = isStarting ? Self.startingMilliseconds : Self.stopMilliseconds
+        startThread("deadline") { [self] in
+            waitUntil(timeout: .milliseconds(milliseconds)) { process.poll() != nil }
+            guard process.poll() == nil else { return }
+            logger.warning("killing an engine that did not shut down in time", metadata: ["instance": "\(role.id)"])
             process.signal(SIGKILL)
         }
     }
@@ -313,6 +318,7 @@ package final class InstanceRunner: Sendable {
             let began = ContinuousClock.now
             do {
                 try runAttachment()
+                if state.withLock({ $0.dropsCache }) { continue }
             } catch {
                 logger.error("the instance failed", metadata: ["instance": "\(role.id)", "error": "\(error)"])
                 let isUnusable = state.withLock { state in
@@ -325,8 +331,7 @@ package final class InstanceRunner: Sendable {
                 // The supervisor notices, and starts another runner on a fresh volume.
                 if isUnusable { return onChange() }
             }
-            if state.withLock({ $0.dropsCache }) { continue }
-            let run = began.duration(to: .now)
+            let run = began.elapsed
             pause(
                 state.withLock { state in
                     // Each failed restore may download a large backup in vain.
@@ -387,7 +392,7 @@ package final class InstanceRunner: Sendable {
                 awaitVerdict(isFenced: true)
             }
         }
-        confirmRole(after: began.duration(to: .now))
+        confirmRole(after: began.elapsed)
         guard !isStopping else { return }
         try keepEngineRunning(on: fillIfNeeded(attachment, driver), driver)
     }
@@ -414,7 +419,7 @@ package final class InstanceRunner: Sendable {
                 }
             case .loss: if role.part == .reader { return } else { awaitVerdict() }
             }
-            pause(backoff.delay(afterRunOf: began.duration(to: .now)))
+            pause(backoff.delay(afterRunOf: began.elapsed))
             guard !isStopping else { return }
             // Repeated failures may be due to disk corruption in the cache. The volume has the files as they were
             // written.
@@ -425,89 +430,6 @@ package final class InstanceRunner: Sendable {
             isCacheNew = isCacheSuspect
             logger.info("reattached the volume", metadata: ["instance": "\(role.id)", "vdl": "\(attachment.vdl)"])
         }
-    }
-
-    private func createVolumeIfNeeded(_ driver: VolumeDriver) throws {
-        let isNew = role.localAt == nil && role.isCloned != true && !state.withLock { $0.created }
-        guard isNew, try !Milestone.volumeMade.isReached(by: role) else { return }
-        state.withLock { $0.progress = "creating the volume on its storage nodes" }
-        guard try driver.createVolume() else {
-            state.withLock { $0.isIncomplete = true }
-            throw RegionError(
-                "\(role.volume) cannot be created on its storage nodes",
-                remedy: "a new volume will replace it automatically")
-        }
-        try Milestone.volumeMade.reach(role)
-    }
-
-    private func fillIfNeeded(_ attachment: Attachment, _ driver: VolumeDriver) throws -> Attachment {
-        if state.withLock({ $0.created }) {
-            guard attachment.isEmpty else { return attachment }
-            if role.localAt != nil {
-                throw RegionError("the volume \(role.volume) has no files at that LSN", remedy: "choose a newer one")
-            }
-            throw RegionError(
-                "the volume \(role.volume) is empty although it was initialized",
-                remedy: "put the storage nodes' own directories back, not older copies; "
-                    + "or restore the cluster with `borealis backup restore`")
-        }
-        if role.isCloned == true {
-            enter(.creating)
-            try engine.prepare()
-            if let former = role.engine.former {
-                try upgradeData(from: former, attachment, driver)
-            } else if role.isUpgrading == true {
-                try recoverData(attachment, with: engine)
-            } else {
-                try adoptData(attachment)
-            }
-            return try noteFilled(driver)
-        }
-        guard attachment.isEmpty else {
-            state.withLock { $0.isIncomplete = true }
-            throw RegionError(
-                "the creation of \(role.cluster) was interrupted",
-                remedy: "it will restart automatically on a new volume")
-        }
-        enter(.creating)
-        // A failed creation is retried for as long as the cluster is wanted.
-        let log = role.origin == nil ? engine.creationLogFile : restoreLogFile
-        if role.origin == nil { LogFile.rotate(log) } else { unlink(log) }
-        let logBytes = LogFile.size(of: log)
-        try engine.prepare()
-        let mount = mount(attachment)
-        let launch = try role.origin.map { try restoration($0, mount) } ?? engine.creation(mount)
-        let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
-            if role.origin != nil { startThread("restore") { [self] in followRestoration(process) } }
-        }
-        try killLeftovers()
-        // A killed restore leaves up to a whole backup in staging, and may have been killed for lack of space.
-        try? FileManager.default.removeItem(atPath: restoreStaging)
-        guard exit == .code(0) else {
-            let what = isSecondary ? "copying the primary cluster ended" : ExitReason.filling
-            let said = LogFile.tellingLine(of: log, from: logBytes) ?? "no log"
-            throw RegionError("\(what) with \(exit): \(said)", remedy: "read \(log)")
-        }
-        if role.origin != nil {
-            // The previous ring belonged to our account, not the engine's.
-            driver.setRingsPrivate(false)
-            try adoptData(driver.reattachAfterEngineExit())
-        }
-        return try noteFilled(driver)
-    }
-
-    private func noteFilled(_ driver: VolumeDriver) throws -> Attachment {
-        let attachment = try driver.reattachAfterEngineExit()
-        // The program ignored the shim, as a statically linked one does.
-        guard !attachment.isEmpty else {
-            abandonWithoutShim()
-            throw RegionError(Self.ranWithoutShim, remedy: "see `ldd` and `getcap`")
-        }
-        // Otherwise a backtrack to the cluster's first moment would land in the middle of its creation.
-        driver.markTime()
-        try Milestone.volumeFilled.reach(role)
-        state.withLock { $0.created = true }
-        return attachment
     }
 
     /// Why a run of the engine ended.
@@ -530,6 +452,7 @@ package final class InstanceRunner: Sendable {
         let logBytes = LogFile.size(of: engine.logFile)
         state.withLock { state in
             state.tending.overrides = engine.settings.overrides
+            state.tending.beganWithReaders = engine.settings.replication?.hasReaders == true
             state.tending.logBytes = logBytes
         }
         if isSecondary { try engine.prepareSecondary(root: attachment.root) }

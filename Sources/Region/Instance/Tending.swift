@@ -17,10 +17,7 @@ struct Tending {
     /// The number of failed starts since the instance was last available, and the times of the first and last.
     var failures: (count: Int, first: ContinuousClock.Instant, last: ContinuousClock.Instant)?
     /// Reader: the latest measured lag, and when it was measured.
-    var lag: Duration?
-    var lagAt: ContinuousClock.Instant?
-    /// Reader: the newest commit that it has replayed, microseconds since 1970 by the writer's clock.
-    var replayed: Int64?
+    var lag: (value: Duration, at: ContinuousClock.Instant)?
     var beats = 0
     /// The replay position in the log, and when it last changed.
     var position: UInt64?
@@ -52,6 +49,8 @@ struct Tending {
     var hasNews = false
     /// The overrides that the engine was started with or last given.
     var overrides: [String: String] = [:]
+    /// Whether the cluster had readers when the engine was started.
+    var beganWithReaders = false
     /// Set during a requested restart, which does not count as a loss.
     var isRestarting = false
     /// The supervisor has no replacement for this instance, so the engine may restart.
@@ -66,10 +65,7 @@ struct Tending {
         return answered.map { min($0, answering.since) }
     }
 
-    mutating func takeNews() -> Bool {
-        defer { hasNews = false }
-        return hasNews
-    }
+    mutating func takeNews() -> Bool { exchange(&hasNews, with: false) }
 
     mutating func reached(_ nodes: Int, asked: ContinuousClock.Instant) {
         let isQuorum = nodes >= Membership.writeQuorum
@@ -86,7 +82,7 @@ struct Tending {
         answered = .now
         (lost, trouble) = (nil, nil)
         failures = nil
-        (lag, lagAt, replayed, deafSince, mark, beats, progress) = (nil, nil, nil, nil, nil, 0, nil)
+        (lag, deafSince, mark, beats, progress) = (nil, nil, nil, 0, nil)
         (position, moved, missedMarks, files) = (nil, .now, [], ReplayedFiles())
         mayGoOn = false
     }

@@ -97,7 +97,7 @@ package final class MetadataCopies: Sendable {
             } catch {
                 changed.withLock { $0[role] = true }
                 note("\(error)", for: role)
-                news.wait(seen: seen, milliseconds: Int32(backoff.delay(afterRunOf: .zero) / .milliseconds(1)))
+                news.wait(seen: seen, milliseconds: Int32(backoff.delay(afterRunOf: .zero).inMilliseconds))
             }
         }
     }

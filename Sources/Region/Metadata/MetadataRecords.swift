@@ -66,6 +66,8 @@ package struct ClusterRecord: Sendable {
     var isUpgrading: Bool { state == .cloned && upgrade?.volume == "\(volume)" }
     /// The upgrade that its writer has yet to carry out.
     var pendingUpgrade: UpgradeRecord? { isUpgrading && upgrade?.failure == nil ? upgrade : nil }
+    /// The failover whose new writer has yet to accept connections.
+    var pendingFailover: FailoverRecord? { failover?.isComplete == false ? failover : nil }
 }
 
 extension ClusterRecord {
@@ -83,11 +85,14 @@ extension ClusterRecord {
 /// A cluster's latest failover. It is stored in the same transaction as the new writer's name. The record states the
 /// intent, and carrying it out is idempotent.
 package struct FailoverRecord: Codable, Sendable, Equatable {
+    /// Counts the cluster's failovers, from 1.
     package var number: Int
     package var from: String
     package var to: String
     package var reason: String
+    /// Whether the failover was requested.
     package var isPlanned: Bool
+    /// Whether the new writer has accepted connections since.
     package var isComplete = false
     /// From the decision to the first accepted connection.
     package var milliseconds: Int?
@@ -239,7 +244,8 @@ package struct GroupRecord: Sendable, Equatable {
 extension ClusterRecord {
     func checkIsFilled() throws {
         guard state == .available else {
-            throw RegionError("\(id) is still being created", remedy: "wait until an instance of it is available")
+            let what = global == nil ? "created" : "created or reseeded"
+            throw RegionError("\(id) is still being \(what)", remedy: "wait until an instance of it is available")
         }
     }
 }

@@ -327,7 +327,7 @@ package final class RoleProcess: Sendable {
     /// - Parameter isBrief: without storage nodes and drivers
     private func status(isBrief: Bool = false) -> ProcessStatus {
         ProcessStatus(
-            role: configuration.role, pid: getpid(), uptimeSeconds: started.duration(to: .now) / .seconds(1),
+            role: configuration.role, pid: getpid(), uptimeSeconds: started.elapsed / .seconds(1),
             nodes: isBrief ? [] : host?.statusWithFreeSpace() ?? [],
             instances: instances.map { $0.status(isBrief: isBrief) })
     }
@@ -419,9 +419,4 @@ package final class RoleProcess: Sendable {
         }
         return nil
     }
-}
-
-extension InstanceRunner {
-    var driver: VolumeDriver? { state.withLock { $0.driver } }
-    var isIncomplete: Bool { state.withLock { $0.isIncomplete } }
 }

@@ -131,7 +131,7 @@ extension RegionSetup {
     func completeNewInstance(_ record: inout InstanceRecord, zones: [String] = [], down: [String] = []) throws {
         let id = record.cluster
         guard let cluster = try metadata.cluster(id) else {
-            throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
+            throw RegionError.noCluster(id)
         }
         guard InstanceRecord.isName(record.id) else {
             throw RegionError(

@@ -33,7 +33,7 @@ extension RegionSetup {
     /// The key error that keeps a cluster's instances from starting, if any. Running ones have the data key and
     /// continue.
     func keyObstacle(to cluster: ClusterRecord) -> KeyringError? {
-        let volume = try? metadata.volumes().first { $0.id == cluster.volume }
+        let volume = try? metadata.volume(of: cluster)
         return volume.flatMap { keyring.obstacle(to: $0.dataKey.masterKey) }
     }
 }

@@ -218,8 +218,10 @@ extension RegionSetup {
             account: try (cluster.engine.replicatesPages ? remote?.account : nil) ?? replicationAccount(of: cluster),
             hasReaders: members.count > 1 || global?.isShared == true,
             serverNumber: offset + record.number, minimums: minimums)
-        replication.isPrimary = isWriter ? global?.isPrimary : nil
-        replication.isDetached = isWriter ? global?.isDetached : nil
+        if isWriter, let global {
+            replication.isPrimary = global.isPrimary
+            (replication.globalCluster, replication.detachedFrom) = (global.globalCluster, global.detachedFrom)
+        }
         replication.remotes = global.map(remotes)
         return replication
     }

@@ -47,7 +47,7 @@ extension Supervisor {
             } catch let refusal as KeyRefusal { reply.refusal = refusal }
         case .cluster:
             guard let command = request.cluster else { throw Self.unclear }
-            return try answer(command, emit: emit)
+            return try perform(command, emit: emit)
         case .backups:
             reply.backups =
                 try request.isFresh == true
@@ -76,38 +76,10 @@ extension Supervisor {
         return reply
     }
 
-    private func answer(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> AdminReply {
-        var reply = AdminReply(ok: true)
-        switch command.action {
-        case .failover:
-            let cluster = try clusterID(command.cluster)
-            try checkWriteQuorum(of: cluster, emit: emit)
-            try awaken(cluster)
-            reply.instance = try failOver(command)
-        case .backtrack: reply.backtrack = try goBack(command, emit: emit)
-        case .upgrade: try upgrade(command, emit: emit)
-        case .removeInstance:
-            try removeInstance(named(command.instance), awaitsActivity: command.awaitsActivity == true, emit: emit)
-        case .describeSource: reply.source = try globalSource(of: named(command.cluster))
-        default:
-            let content = try prepare(command, emit: emit)
-            defer { if let clone = content?.clone { giveUp(clone.volume) } }
-            // Preparation may have taken an hour. A cluster created after its removal command would never be removed.
-            guard content == nil || emit(.progress("the data is ready")) else {
-                throw RegionError("the client has disconnected", remedy: "request the cluster again")
-            }
-            reply.host = try commandLock.withLock { _ in try perform(command, content) }
-            if command.isRunning == false, let record = try setup.metadata.instance(command.instance) {
-                try fenceIfUnreachable(record)
-            }
-        }
-        return reply
-    }
-
     private func fetchActivity(_ request: AdminRequest) throws -> [ActivityBatch]? {
         let id = try named(request.instance)
         // Only for an instance that never starts again: a runner must be alone with its spool.
-        if retired.withLock({ $0.contains(id) }), let record = try setup.metadata.instance(id), !record.isRunning,
+        if draining.withLock({ $0.contains(id) }), let record = try setup.metadata.instance(id), !record.isRunning,
             hasEnded(id)
         {
             return try machine(ofZone: record.zone).activity(of: id, without: request.done ?? [])
@@ -136,6 +108,11 @@ extension Supervisor {
 
     static let unclear = RegionError(
         "the request is incomplete or unsupported", remedy: "use the same borealis version on both sides")
+
+    func named(_ text: String?) throws -> String {
+        guard let text, !text.isEmpty else { throw Self.unclear }
+        return text
+    }
 
     /// The cluster a request is about.
     func clusterID(_ named: String?) throws -> String {

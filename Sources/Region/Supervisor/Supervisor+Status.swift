@@ -50,7 +50,7 @@ extension Supervisor {
         let lacking = records.filter { record in
             guard let answer = answers[record.role] else {
                 // One slow disk can delay the answer of a process whose other nodes work.
-                return keeper(ofRole: record.role).map { $0.pid == nil || isFrozen($0) } ?? true
+                return keeper(ofRole: record.role).map { $0.pid == nil || isSilent($0) } ?? true
             }
             // A node that is up has a reason only if it is cut off.
             return !answer.nodes.contains { $0.node == record.id && $0.state == .up && $0.reason == nil }
@@ -98,7 +98,7 @@ extension Supervisor {
     func processes(_ question: AdminRequest.Command = .status) -> [String: ProcessStatus] {
         let answers = Mutex<[String: ProcessStatus]>([:])
         // A frozen process would delay every status request.
-        let live = volumeKeepers.filter { $0.pid != nil && !isFrozen($0) }
+        let live = volumeKeepers.filter { $0.pid != nil && !isSilent($0) }
         @Sendable func ask(_ keeper: any RoleKeeper) {
             let answer = try? keeper.client.send(AdminRequest(question), timeoutSeconds: 2).process
             answers.withLock { $0[keeper.role] = answer }
@@ -110,12 +110,12 @@ extension Supervisor {
     }
 
     /// Whether a process runs but has stopped reporting, or never began to.
-    func isFrozen(_ keeper: any RoleKeeper) -> Bool {
+    func isSilent(_ keeper: any RoleKeeper) -> Bool {
         let since = memory.withLock { $0.heard[keeper.role]?.awakeAt ?? $0.asked[keeper.role] }
         return keeper.pid != nil && since.map { awake.now - $0 } ?? .zero > Self.frozenAfter
     }
 
-    func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }
+    func askInstances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }
 
     private func clusters(
         _ records: [ClusterRecord], _ answers: [String: ProcessStatus]
@@ -144,7 +144,7 @@ extension Supervisor {
                 driver: writer?.driver,
                 host: record.host,
                 port: record.port, superuser: record.superuser, instances: own.map(\.id),
-                failover: record.failover.map(StatusReport.Failover.init), endpoints: endpoints(of: record),
+                failover: record.failover, endpoints: endpoints(of: record),
                 backupDays: record.backupDays,
                 pauseSeconds: record.pauseSeconds > 0 ? record.pauseSeconds : nil,
                 isFilled: record.state == .available, hasFormerData: hasFormerData,
@@ -182,7 +182,9 @@ extension Supervisor {
         let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
         if isGone, isWanted, obstacle != nil { return Standing(status: .locked, reason: obstacle) }
         let exchange = record.isPaused ? memory.withLock { $0.exchanging[record.id]?.condition } : nil
-        if isGone, !isWanted { return Standing(status: exchange ?? .stopped, reason: missing) }
+        if isGone, !isWanted {
+            return Standing(status: exchange ?? .stopped, reason: writerRecord?.isRunning == false ? nil : missing)
+        }
 
         let isPaused = isWanted && record.isPaused && exchange == nil
         let conditions = writer.map {
@@ -267,7 +269,7 @@ extension Supervisor {
                 }
             let advice = empty.contains(record.id) ? "it has lost its copies (\(remedy))" : nil
             let reason: String? = (detail?.isRolledBack == true ? rollback : nil) ?? detail?.reason
-            let silence = keeper.flatMap { isFrozen($0) ? "its process does not answer" : $0.reason }
+            let silence = keeper.flatMap { isSilent($0) ? "its process does not answer" : $0.reason }
             return StatusReport.Node(
                 id: "\(record.id)", az: record.id.zoneName, pid: keeper?.pid, state: detail?.state ?? .down,
                 scl: detail?.scl, reason: detail == nil ? silence : reason ?? advice, detail: detail)
@@ -291,13 +293,5 @@ extension StatusReport.Process {
             role: keeper.role, pid: pid, state: pid != nil ? .running : keeper.heldBy != nil ? .held : .restarting,
             restarts: keeper.restarts, reason: pid == nil ? keeper.reason : nil, residentBytes: keeper.residentBytes,
             machine: keeper.machine)
-    }
-}
-
-extension StatusReport.Failover {
-    fileprivate init(_ record: FailoverRecord) {
-        self.init(
-            number: record.number, from: record.from, to: record.to, reason: record.reason, isPlanned: record.isPlanned,
-            isComplete: record.isComplete, milliseconds: record.milliseconds)
     }
 }

@@ -47,7 +47,7 @@ package final class Supervisor: Sendable {
     /// Instances that a fault keeps frozen.
     let frozen = Mutex<Set<String>>([])
     /// Instances that are about to be removed, to which endpoints route no new clients.
-    let retired = Mutex<Set<String>>([])
+    let draining = Mutex<Set<String>>([])
     /// Clusters whose settings files or processes may lack a recorded change.
     let outdated = ClusterSet()
     private let local: LocalMachine
@@ -268,7 +268,7 @@ package final class Supervisor: Sendable {
 
     /// Whether no machine can take over the region without the metadata as it was last saved.
     var isMetadataCopied: Bool {
-        guard Succession.isEnough(hosts.count - 1) else { return true }
+        guard canHaveSuccessor else { return true }
         return !setup.copies.hasFailed.load(ordering: .acquiring) && setup.copies.isOnMajority
     }
 
@@ -352,5 +352,5 @@ package final class Supervisor: Sendable {
 
     var isEnding: Bool { isStopping.load(ordering: .acquiring) }
 
-    var uptime: Duration { started.duration(to: .now) }
+    var uptime: Duration { started.elapsed }
 }

@@ -8,7 +8,7 @@ package func waitUntil(
 ) rethrows {
     let start = ContinuousClock.now
     while try !condition() {
-        if let timeout, start.duration(to: .now) >= timeout { return }
+        if let timeout, start.elapsed >= timeout { return }
         usleep(UInt32(interval / .microseconds(1)))
     }
 }

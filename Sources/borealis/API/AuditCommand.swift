@@ -67,7 +67,7 @@ struct AuditCommand: ParsableCommand {
                 events.map { event in
                     [
                         event.eventTime, event.user ?? "-", event.sourceIPAddress, event.eventName,
-                        Terminal.printable(event.resources.map(\.name).joined(separator: " ")), event.errorCode ?? "ok",
+                        event.resources.map(\.name).joined(separator: " "), event.errorCode ?? "ok",
                     ]
                 })
         }

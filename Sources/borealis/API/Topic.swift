@@ -3,7 +3,6 @@
 internal import ArgumentParser
 internal import ControlPlane
 internal import Files
-internal import Foundation
 internal import Region
 
 /// Manages the SNS topic receivers that the region's operator configures.
@@ -26,7 +25,7 @@ struct Topic: ParsableCommand {
         @Flag(help: "Print JSON.") var json = false
 
         func run() throws {
-            let topics = try Topics.load(region.readableDirectory().topics).topics.map { topic in
+            let topics = try Topics.load(region.existingDirectory().topics).topics.map { topic in
                 var shown = topic
                 shown.url = Topics.withoutPassword(topic.url)
                 return shown
@@ -59,12 +58,10 @@ struct Topic: ParsableCommand {
         }
 
         func run() throws {
-            let directory = try region.supervisorsDirectory()
-            guard FileManager.default.fileExists(atPath: directory.path) else {
-                throw RegionError("there is no region in \(directory.path)", remedy: "start it with `borealis up`")
-            }
+            let directory = try region.settingsDirectory()
             let file = ca.map(DataDirectory.resolve)
             guard let topic = Topics.Topic(arn: arn, url: url, authority: file) else { return }
+            try topic.checkAuthority()
             try PrivateFile.withLock(directory.topics) {
                 var topics = try Topics.load(directory.topics)
                 topics.set(topic)
@@ -82,7 +79,7 @@ struct Topic: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let directory = try region.supervisorsDirectory()
+            let directory = try region.settingsDirectory()
             try PrivateFile.withLock(directory.topics) {
                 var topics = try Topics.load(directory.topics)
                 guard topics.remove(arn) else {

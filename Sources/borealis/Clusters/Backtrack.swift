@@ -38,9 +38,9 @@ struct Backtrack: ParsableCommand {
 
     func run() throws {
         let cluster = try target.find().id
-        var command = ClusterCommand(.backtrack, cluster: cluster)
-        command.backtrack = BacktrackRequest(id: UUID().uuidString.lowercased(), time: to?.date.timeIntervalSince1970)
-        let found = try target.send(command, timeoutSeconds: 3600).required(\.backtrack, "backtrack")
+        let request = BacktrackRequest(id: UUID().uuidString.lowercased(), time: to?.date.timeIntervalSince1970)
+        let found = try target.send(.backtrack(cluster: cluster, request: request), timeoutSeconds: 3600).required(
+            \.backtrack, "backtrack")
         let now = try target.followUntilReady(cluster)
         let time = Date(timeIntervalSince1970: found.time).formatted(.iso8601)
         if target.json { return try ["cluster": cluster, "time": time, "url": now?.url].printJSON() }

@@ -81,7 +81,8 @@ extension BackupCommand {
                 let affected =
                     (volume.isLatestAffected ? ["the latest backup"] : [])
                     + volume.affectedSnapshots.map { "snapshot \($0)" }
-                let text = affected.isEmpty ? "earlier restore points" : affected.joined(separator: ", ")
+                let rest = volume.restorePoints == 0 ? "what these objects describe" : "earlier restore points"
+                let text = affected.isEmpty ? rest : affected.joined(separator: ", ")
                 print("\nAffected in \(volume.cluster): \(text)")
                 for (object, reason) in volume.problems.sorted(by: <) { print("  \(object): \(reason)") }
             }

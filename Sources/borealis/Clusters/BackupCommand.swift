@@ -105,9 +105,7 @@ struct BackupCommand: ParsableCommand {
             let known = try BackupCommand.report(target.region, isFresh: true).snapshots.first { $0.name == name }
             let taken = RegionError("snapshot \(name) already exists", remedy: "choose another name")
             guard known.map({ $0.state == .creating && $0.cluster == cluster.id }) ?? true else { throw taken }
-            var command = ClusterCommand(.ensureSnapshot, cluster: cluster.id)
-            command.snapshot = name
-            _ = try target.send(command)
+            _ = try target.send(.ensureSnapshot(snapshot: name, cluster: cluster.id))
             let made = try target.follow("the snapshot \(name)") {
                 () throws -> (BackupReport.Snapshot?, String, hasFailed: Bool) in
                 let report = try BackupCommand.report(target.region, isFresh: false)
@@ -143,9 +141,8 @@ struct BackupCommand: ParsableCommand {
             guard report.snapshots.contains(where: { $0.name == name }) || report.damagedSnapshots.contains(name) else {
                 throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
             }
-            var command = ClusterCommand(.removeSnapshot)
-            command.snapshot = name
-            _ = try region.client.send(AdminRequest(.cluster, cluster: command), timeoutSeconds: 300)
+            _ = try region.client.send(
+                AdminRequest(.cluster, cluster: .removeSnapshot(snapshot: name)), timeoutSeconds: 300)
             json ? try ["deleted": name].printJSON() : print("\(name) was deleted")
         }
     }
@@ -209,7 +206,7 @@ struct BackupCommand: ParsableCommand {
                 while !isThere.wait(.seconds(1)) {
                     let report = try? client.send(AdminRequest(.backups), timeoutSeconds: 10).backups
                     let now = report?.clusters.first { $0.cluster == cluster }?.reason ?? ""
-                    if now != last { Terminal.note("\(cluster): \(now)") }
+                    if now != last, !now.isEmpty { Terminal.note("\(cluster): \(now)") }
                     last = now
                 }
             }

@@ -11,6 +11,8 @@ struct ClusterTarget: ParsableArguments {
     var timeout = 120
     @Flag(help: "Print JSON.") var json = false
 
+    func validate() throws { if timeout < 0 { throw ValidationError("--timeout \(timeout) is negative") } }
+
     func send(_ command: ClusterCommand, timeoutSeconds: Int = 60) throws -> AdminReply {
         try send(AdminRequest(.cluster, cluster: command), timeoutSeconds: timeoutSeconds)
     }
@@ -33,7 +35,7 @@ struct ClusterTarget: ParsableArguments {
         let pacer = StatusPacer()
         var last = ""
         var end = ContinuousClock.now + .seconds(timeout)
-        var endOfRetries: ContinuousClock.Instant?
+        var retries: (end: ContinuousClock.Instant, lastFailure: ContinuousClock.Instant)?
         while timeout > 0 {
             let (found, progress, hasFailed) = try look()
             if let found { return found }
@@ -43,8 +45,9 @@ struct ClusterTarget: ParsableArguments {
                 end = ContinuousClock.now + .seconds(timeout)
             }
             if hasFailed {
-                end = endOfRetries ?? end
-                endOfRetries = end
+                // An attempt that has run for a whole timeout was progress.
+                if let retries, retries.lastFailure.elapsed < .seconds(timeout) { end = retries.end }
+                retries = (end, .now)
             }
             guard ContinuousClock.now < end else {
                 throw RegionError(

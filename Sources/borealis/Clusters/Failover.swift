@@ -34,15 +34,14 @@ struct Failover: ParsableCommand {
         common.cluster = named ?? common.cluster
         let found = try common.find()
         let reader = try target.map { try ClusterChoice.instance($0, in: [found]) }
-        var command = ClusterCommand(.failover, cluster: found.id, instance: reader)
-        command.reason = "requested by the operator"
-        command.mustKeepWriter = true
+        var request = FailoverRequest(of: found.id, to: reader, reason: "requested by the operator")
+        request.isFromCommandLine = true
         let began = ContinuousClock.now
-        let new = try common.send(command).required(\.instance, "writer")
+        let new = try common.send(.failover(request)).required(\.instance, "writer")
         let url = try common.wait(for: new, in: found.id) { cluster in
             cluster.writer?.id == new && cluster.status == .available ? cluster.shownURL : nil
         }
-        let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
+        let milliseconds = began.elapsed.inMilliseconds
         if common.json {
             return try Report(
                 cluster: found.id, from: found.writer?.id, to: new, milliseconds: url == nil ? nil : milliseconds

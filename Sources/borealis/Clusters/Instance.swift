@@ -68,25 +68,25 @@ extension Instance {
             if case let other = try ClusterChoice.instance(name, in: report.clusters), other != name {
                 throw RegionError("\(name) is the name of \(other) in the API", remedy: "choose another name")
             }
-            var command = ClusterCommand(.ensureInstance, cluster: cluster.id, instance: name)
-            command.mustBeNew = true
-            command.zone = az
-            command.tier = tier
+            var request = InstanceRequest(name, of: cluster.id)
+            request.mustBeNew = true
+            request.zone = az
+            request.tier = tier
             let named = try Dictionary(
                 settings.map { text in
                     let (name, value) = try cluster.parseSetting(text)
                     return (name, value)
                 }, uniquingKeysWith: { $1 })
             let ofClass = instanceClass.flatMap(InstanceClass.named)
-            command.instanceClass = instanceClass
-            command.memoryBytes = ofClass?.memoryBytes
-            command.settings = (EngineKind(rawValue: cluster.engine).flatMap { ofClass?.settings(for: $0) } ?? [:])
+            request.instanceClass = instanceClass
+            request.memoryBytes = ofClass?.memoryBytes
+            request.settings = (EngineKind(rawValue: cluster.engine).flatMap { ofClass?.settings(for: $0) } ?? [:])
                 .merging(named) { $1 }
             if cluster.engine == "mariadb", cluster.instances?.count == 1, !target.json {
                 Terminal.note("the writer restarts for a second or two if its binlog is off: readers need it")
             }
             let began = ContinuousClock.now
-            _ = try target.send(command)
+            _ = try target.send(.ensureInstance(request))
             let found = try target.wait(for: name, in: cluster.id) { cluster -> StatusReport.Instance? in
                 guard let added = cluster.members.first(where: { $0.id == name }) else { return nil }
                 if added.state == .available { return added }
@@ -95,7 +95,7 @@ extension Instance {
                     "\(name) does not start: \(added.reason ?? "see its log")",
                     remedy: "run `borealis instance remove \(name)`, and add it with a corrected --set")
             }
-            let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
+            let milliseconds = began.elapsed.inMilliseconds
             if target.json {
                 return try Report(id: name, url: found?.url, milliseconds: found == nil ? nil : milliseconds)
                     .printJSON()
@@ -159,7 +159,7 @@ extension Instance {
             let end = ContinuousClock.now + .seconds(max(target.timeout, 1))
             let pacer = StatusPacer()
             repeat {
-                _ = try target.send(ClusterCommand(.removeInstance, instance: id))
+                _ = try target.send(.removeInstance(instance: id, awaitsActivity: false))
                 if try !target.region.clusters().contains(where: hasIt) {
                     return target.json ? try ["removed": id].printJSON() : print("\(id) was removed")
                 }

@@ -30,12 +30,12 @@ struct NewCluster: ParsableArguments {
 
     /// Creates the cluster, without an instance.
     func make(of data: RestoreRequest, _ target: ClusterTarget) throws {
-        var command = ClusterCommand(.ensureCluster, cluster: name)
-        command.port = port
-        command.restore = data
-        command.assignments = settings
-        command.mustBeNew = true
-        _ = try target.send(command, timeoutSeconds: 3600)
+        var request = ClusterRequest(name)
+        request.port = port
+        request.restore = data
+        request.assignments = settings
+        request.isFromCommandLine = true
+        _ = try target.send(.ensureCluster(request), timeoutSeconds: 3600)
     }
 
     func checkIsNew(_ target: ClusterTarget) throws {
@@ -63,10 +63,15 @@ struct NewCluster: ParsableArguments {
     ///
     /// - Parameter action: the verb for the status message, such as "restored"
     func start(_ target: ClusterTarget, action: String) throws {
-        _ = try target.send(ClusterCommand(.ensureInstance, cluster: name, instance: firstInstance))
+        _ = try target.send(.ensureInstance(InstanceRequest(firstInstance, of: name)))
         let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
             let cluster = try target.region.clusters().first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }
+            if !settings.isEmpty, cluster.status == .failed, cluster.writer?.endedByItself == true {
+                throw RegionError(
+                    "\(name) does not start: \(cluster.progress)",
+                    remedy: "if --set is the cause, delete \(name) with the AWS API and run the corrected command")
+            }
             let isServing = cluster.isReady && cluster.url != nil
             return (isServing ? cluster : nil, "\(name): \(cluster.progress)", cluster.status == .failed)
         }

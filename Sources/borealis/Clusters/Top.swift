@@ -72,17 +72,18 @@ struct Top: ParsableCommand {
             }
             return writer.id
         }
-        let clusters = try region.clusters()
+        let clusters = try cluster.map { [try region.cluster($0)] } ?? region.clusters()
         let id = try ClusterChoice.instance(instance, in: clusters)
         guard clusters.flatMap(\.members).contains(where: { $0.id == id && $0.pid != nil }) else {
-            throw RegionError("no instance \(instance) is running", remedy: "see `borealis status`")
+            let place = cluster.map { " in \($0)" } ?? ""
+            throw RegionError("no instance \(instance) is running\(place)", remedy: "see `borealis status`")
         }
         return id
     }
 
     private func watch(_ id: String) throws -> Load {
-        var request = AdminRequest(.inspect)
-        (request.instance, request.question) = (id, .sessions)
+        var request = AdminRequest(.inspect, instance: id)
+        request.question = .sessions
         var load = Load()
         let end = ContinuousClock.now + .seconds(seconds)
         while ContinuousClock.now < end {

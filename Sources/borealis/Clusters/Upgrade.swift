@@ -21,10 +21,8 @@ struct Upgrade: ParsableCommand {
 
     func run() throws {
         let cluster = try target.find().id
-        var command = ClusterCommand(.upgrade, cluster: cluster)
-        command.requestID = UUID().uuidString.lowercased()
-        command.majorVersion = to
-        _ = try target.send(command, timeoutSeconds: 3600)
+        let id = UUID().uuidString.lowercased()
+        _ = try target.send(.upgrade(cluster: cluster, majorVersion: to, id: id), timeoutSeconds: 3600)
         let now = try target.followUntilReady(cluster)
         if let upgrade = now?.upgrade, let failure = upgrade.failure {
             throw RegionError(

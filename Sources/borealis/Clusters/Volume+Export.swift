@@ -59,7 +59,7 @@ extension Volume {
             while let piece = try export.next() {
                 do { try handle.write(contentsOf: piece) } catch { throw failure(errno) }
                 bytes += piece.count
-                guard !target.json, told.duration(to: .now) > .seconds(2) else { continue }
+                guard !target.json, told.elapsed > .seconds(2) else { continue }
                 Terminal.note("wrote \(bytes >> 20) MB so far")
                 told = .now
             }

@@ -173,7 +173,10 @@ extension Volume {
                 "An empty directory for the local files. Default: inside the data directory.", valueName: "dir"))
         var directory: String?
 
-        func validate() throws { try validatePort(port) }
+        func validate() throws {
+            try validatePort(port)
+            if at?.value == 0 { throw ValidationError("a volume has no files at LSN 0: omit --at for the latest LSN") }
+        }
 
         func run() throws {
             var command = VolumeCommand(nil, cluster: target.cluster)

@@ -16,6 +16,10 @@ struct Down: ParsableCommand {
     @Option(help: ArgumentHelp("How long to wait for the shutdown.", valueName: "seconds")) var timeout = 180
     @Flag(help: "Stop only this machine of a region on three. A host always stops only itself.") var machine = false
 
+    func validate() throws {
+        guard timeout > 0 else { throw ValidationError("--timeout \(timeout) is not a positive number") }
+    }
+
     func run() throws {
         let directory = try region.readableDirectory()
         guard let pid = FileLock.holder(directory.lock) else {

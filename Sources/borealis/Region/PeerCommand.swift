@@ -16,7 +16,7 @@ struct PeerCommand: ParsableCommand {
 
             Both regions need `borealis up --network` and distinct names (`borealis up --region-name`).
             """,
-        subcommands: [List.self, Invite.self, Join.self, Remove.self], defaultSubcommand: List.self)
+        subcommands: [List.self, Invite.self, Revoke.self, Join.self, Remove.self], defaultSubcommand: List.self)
 
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(commandName: "list", abstract: "List this region's peers.")
@@ -31,7 +31,7 @@ struct PeerCommand: ParsableCommand {
         }
 
         func run() throws {
-            let peers = try KnownRegions.load(region.readableDirectory().peers).peers.map {
+            let peers = try KnownRegions.load(region.existingDirectory().peers).peers.map {
                 Printed(region: $0.region, endpoint: $0.endpoint, hasAnswered: $0.hasAnswered)
             }
             if json { return try peers.printJSON() }
@@ -47,21 +47,40 @@ struct PeerCommand: ParsableCommand {
             abstract: "Write an invitation file that lets one other region peer with this one.",
             discussion: "Keep the file secret until it is used: anyone who has it can become a peer. It works once.")
 
-        @Argument(help: "The file to write.") var file: String
+        @Argument(help: "A new file.") var file: String
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let (directory, keys) = (try region.supervisorsDirectory(), try region.accessKeys())
+            let (directory, keys) = (try region.settingsDirectory(), try region.accessKeys())
             guard let endpoint = keys.networkEndpoint else {
                 throw RegionError(
                     "this region is not reachable from other machines",
                     remedy: "start it with `borealis up --network RANGE`")
             }
+            let path = DataDirectory.resolve(file)
+            guard !FileManager.default.fileExists(atPath: path) else {
+                throw RegionError("\(path) exists already", remedy: "choose another name, or remove it")
+            }
             let authority = try String(contentsOfFile: directory.authorityFile, encoding: .utf8)
             let peer = try KnownRegions.change(directory.peers) {
                 $0.invite(from: keys.region, endpoint: endpoint, authority: authority)
             }
-            try ConfigurationFile.save(peer, to: DataDirectory.resolve(file))
+            try ConfigurationFile.save(peer, to: path)
+        }
+    }
+
+    struct Revoke: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "revoke", abstract: "Revoke all invitations that have not been used yet.")
+
+        @OptionGroup var region: RegionOptions
+
+        func run() throws {
+            let count = try KnownRegions.change(region.settingsDirectory().peers) { known in
+                defer { known.invitations = [] }
+                return known.invitations.count
+            }
+            print("invitations revoked: \(count)")
         }
     }
 
@@ -74,7 +93,7 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let (directory, keys) = (try region.supervisorsDirectory(), try region.accessKeys())
+            let (directory, keys) = (try region.settingsDirectory(), try region.accessKeys())
             let path = DataDirectory.resolve(file)
             guard let data = FileManager.default.contents(atPath: path),
                 let peer = try? JSONDecoder().decode(KnownRegions.Peer.self, from: data)
@@ -118,7 +137,7 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let wasKnown = try KnownRegions.change(region.supervisorsDirectory().peers) { known in
+            let wasKnown = try KnownRegions.change(region.settingsDirectory().peers) { known in
                 defer { known.peers.removeAll { $0.region == name } }
                 return known.peers.contains { $0.region == name }
             }

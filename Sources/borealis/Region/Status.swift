@@ -21,6 +21,8 @@ struct Status: ParsableCommand {
     @Flag(help: "Print JSON.") var json = false
     @Flag(help: "Print metrics in the Prometheus text format.") var metrics = false
 
+    func validate() throws { if json, metrics { throw ValidationError("use either --json or --metrics") } }
+
     func run() throws {
         let report = try region.status()
         if json { return try report.printJSON() }

@@ -66,7 +66,8 @@ struct Up: ParsableCommand {
         let signals = SignalWaiter()
         Terminal.bootstrapLogging()
         var logger = Logger(label: "borealis")
-        logger.logLevel = background ? log.level : .warning
+        // In the foreground, progress lines take the place of the default level.
+        logger.logLevel = background || log.level != .info ? log.level : .warning
         let supervisor: Supervisor
         do {
             supervisor = try Supervisor(
@@ -142,7 +143,7 @@ struct Up: ParsableCommand {
             )
         }
         for trouble in report.network?.troubles ?? [] { Terminal.note(trouble) }
-        for cluster in report.clusters where cluster.status == .stopped {
+        for cluster in report.clusters where [.stopped, .locked].contains(cluster.status) {
             if let reason = cluster.reason { Terminal.note("cluster \(cluster.id) cannot start: \(reason)") }
         }
         for cluster in machines.takeOver ? report.strandedClusters : [] {

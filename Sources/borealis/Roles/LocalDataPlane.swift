@@ -63,8 +63,7 @@ struct LocalDataPlane: DataPlane {
             observed.readers = cluster.readers.map { Self.observed($0, .reader, directory) }
             observed.failover = cluster.failover.map {
                 ObservedCluster.Failover(
-                    number: $0.number, from: $0.from, to: $0.to, reason: $0.reason, isPlanned: $0.isPlanned,
-                    isComplete: $0.isComplete)
+                    number: $0.number, from: $0.from, to: $0.to, isComplete: $0.isComplete)
             }
             return observed
         }
@@ -131,19 +130,20 @@ struct LocalDataPlane: DataPlane {
     }
 
     func ensureCluster(_ spec: ClusterSpec) async throws -> String {
-        var command = ClusterCommand(.ensureCluster, cluster: spec.id)
-        command.engine = spec.engine
-        command.majorVersion = spec.majorVersion
-        command.port = spec.port
-        command.superuser = spec.masterUsername
-        command.password = spec.password
-        command.backupDays = spec.backupDays
-        command.allowed = spec.allowed
-        command.masterKey = spec.masterKey
-        command.restore = spec.origin.map(Self.restoreRequest)
-        command.restore?.asked = spec.asked?.timeIntervalSince1970
+        var request = ClusterRequest(spec.id)
+        request.engine = spec.engine
+        request.majorVersion = spec.majorVersion
+        request.port = spec.port
+        request.superuser = spec.masterUsername
+        request.password = spec.password
+        request.backupDays = spec.backupDays
+        request.allowed = spec.allowed
+        request.masterKey = spec.masterKey
+        request.restore = spec.origin.map(Self.restoreRequest)
+        request.restore?.asked = spec.asked?.timeIntervalSince1970
         return try await host(
-            command, timeoutSeconds: spec.origin == nil ? Self.timeoutSeconds : Self.backupTimeoutSeconds)
+            .ensureCluster(request),
+            timeoutSeconds: spec.origin == nil ? Self.timeoutSeconds : Self.backupTimeoutSeconds)
     }
 
     private static func restoreRequest(_ origin: ClusterOrigin) -> RestoreRequest {
@@ -155,74 +155,53 @@ struct LocalDataPlane: DataPlane {
     }
 
     func retainBackups(of cluster: String) async throws -> RestoreWindow? {
-        try await perform(ClusterCommand(.retainBackups, cluster: cluster))
+        try await perform(.retainBackups(cluster: cluster))
         return try await backups().windows[cluster]
     }
 
     func removeCluster(_ id: String, keepsBackups: Bool) async throws {
-        var command = ClusterCommand(.removeCluster, cluster: id)
-        command.keepsBackups = keepsBackups
-        try await perform(command)
+        try await perform(.removeCluster(cluster: id, keepsBackups: keepsBackups))
     }
 
     func removeBackups(of volume: String) async throws {
-        var command = ClusterCommand(.removeBackups)
-        command.volume = volume
-        try await perform(command)
+        try await perform(.removeBackups(volume: volume))
     }
 
     func setBackupDays(_ days: Int, of cluster: String) async throws {
-        var command = ClusterCommand(.setBackupDays, cluster: cluster)
-        command.backupDays = days
-        try await perform(command)
+        try await perform(.setBackupDays(cluster: cluster, days: days))
     }
 
     func setAPIName(_ name: String?, of cluster: String) async throws {
-        var command = ClusterCommand(.setAPIName, cluster: cluster)
-        command.apiName = name
-        try await perform(command)
+        try await perform(.setAPIName(cluster: cluster, apiName: name))
     }
 
     func setAPIName(_ name: String?, ofInstance id: String) async throws {
-        var command = ClusterCommand(.setAPIName, instance: id)
-        command.apiName = name
-        try await perform(command)
+        try await perform(.setInstanceAPIName(instance: id, apiName: name))
     }
 
     func setAllowed(_ allowed: [AddressRange]?, of cluster: String) async throws {
-        var command = ClusterCommand(.setAllowed, cluster: cluster)
-        command.allowed = allowed
-        try await perform(command)
+        try await perform(.setAllowed(cluster: cluster, allowed: allowed))
     }
 
     func setLogins(_ logins: TokenLogins?, of cluster: String) async throws {
-        var command = ClusterCommand(.setLogins, cluster: cluster)
-        command.logins = logins
-        try await perform(command)
+        try await perform(.setLogins(cluster: cluster, logins: logins))
     }
 
     func setPause(after seconds: Int, of cluster: String) async throws {
-        var command = ClusterCommand(.setPause, cluster: cluster)
-        command.pauseSeconds = seconds
-        try await perform(command)
+        try await perform(.setPause(cluster: cluster, pauseSeconds: seconds))
     }
 
     func setBacktrack(window seconds: Int, of cluster: String) async throws {
-        var command = ClusterCommand(.setBacktrack, cluster: cluster)
-        command.backtrackSeconds = seconds
-        try await perform(command)
+        try await perform(.setBacktrack(cluster: cluster, seconds: seconds))
     }
 
     func backtrack(_ cluster: String, to moment: Date, id: String) async throws {
-        var command = ClusterCommand(.backtrack, cluster: cluster)
-        command.backtrack = BacktrackRequest(id: id, time: moment.timeIntervalSince1970)
-        try await exchangeVolume(command)
+        let request = BacktrackRequest(id: id, time: moment.timeIntervalSince1970)
+        try await exchangeVolume(.backtrack(cluster: cluster, request: request))
     }
 
     func upgrade(_ cluster: String, to majorVersion: Int, id: String) async throws {
-        var command = ClusterCommand(.upgrade, cluster: cluster)
-        (command.majorVersion, command.requestID) = (majorVersion, id)
-        try await exchangeVolume(command)
+        try await exchangeVolume(.upgrade(cluster: cluster, majorVersion: majorVersion, id: id))
     }
 
     /// A refusal is final, except without a write quorum: the storage nodes may only be restarting.
@@ -236,13 +215,11 @@ struct LocalDataPlane: DataPlane {
     }
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {
-        var command = ClusterCommand(.setGlobalPart, cluster: cluster)
-        command.global = part
-        try await perform(command)
+        try await perform(.setGlobalPart(cluster: cluster, global: part))
     }
 
     func globalSource(of cluster: String) async throws -> GlobalSource {
-        try await perform(ClusterCommand(.describeSource, cluster: cluster)).required(\.source, "source")
+        try await perform(.describeSource(cluster: cluster)).required(\.source, "source")
     }
 
     func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error> {
@@ -285,42 +262,35 @@ struct LocalDataPlane: DataPlane {
     }
 
     func ensureSnapshot(_ name: String, of cluster: String) async throws {
-        var command = ClusterCommand(.ensureSnapshot, cluster: cluster)
-        command.snapshot = name
-        try await perform(command)
+        try await perform(.ensureSnapshot(snapshot: name, cluster: cluster))
     }
 
     func copySnapshot(_ origin: ClusterOrigin, to name: String, under masterKey: String?) async throws {
-        var command = ClusterCommand(.copySnapshot)
-        command.masterKey = masterKey
-        command.restore = Self.restoreRequest(origin)
-        command.snapshot = name
-        try await perform(command, timeoutSeconds: Self.storeTimeoutSeconds)
+        try await perform(
+            .copySnapshot(snapshot: name, source: Self.restoreRequest(origin), masterKey: masterKey),
+            timeoutSeconds: Self.storeTimeoutSeconds)
     }
 
     func removeSnapshot(_ name: String) async throws {
-        var command = ClusterCommand(.removeSnapshot)
-        command.snapshot = name
-        try await perform(command, timeoutSeconds: Self.storeTimeoutSeconds)
+        try await perform(.removeSnapshot(snapshot: name), timeoutSeconds: Self.storeTimeoutSeconds)
     }
 
     func ensureInstance(_ spec: InstanceSpec) async throws {
-        var command = ClusterCommand(.ensureInstance, cluster: spec.cluster, instance: spec.id)
-        command.isRunning = spec.isRunning
-        command.generation = spec.generation
-        command.settings = spec.settings
-        command.zone = spec.zone
-        command.fallbackZones = spec.fallbackZones
-        command.tier = spec.promotionTier
-        command.memoryBytes = spec.instanceClass == nil ? nil : spec.memoryBytes
-        command.instanceClass = spec.instanceClass
-        command.mustExist = spec.mustExist
-        try await perform(command)
+        var request = InstanceRequest(spec.id, of: spec.cluster)
+        request.isRunning = spec.isRunning
+        request.generation = spec.generation
+        request.settings = spec.settings
+        request.zone = spec.zone
+        request.fallbackZones = spec.fallbackZones
+        request.tier = spec.promotionTier
+        request.memoryBytes = spec.instanceClass == nil ? nil : spec.memoryBytes
+        request.instanceClass = spec.instanceClass
+        request.mustExist = spec.mustExist
+        try await perform(.ensureInstance(request))
     }
 
     func activity(of instance: String, without done: [String]) async throws -> [ActivityBatch] {
-        var request = AdminRequest(.activity)
-        request.instance = instance
+        var request = AdminRequest(.activity, instance: instance)
         request.done = done
         return try await send(request).required(\.activity, "activity")
     }
@@ -329,99 +299,74 @@ struct LocalDataPlane: DataPlane {
         try await Blocking.run { [client] in
             Self.inspections.wait()
             defer { Self.inspections.signal() }
-            var request = AdminRequest(.inspect)
-            (request.instance, request.question) = (instance, question)
+            var request = AdminRequest(.inspect, instance: instance)
+            request.question = question
             return try client.send(request, timeoutSeconds: Self.timeoutSeconds).required(\.facts, "facts")
         }
     }
 
-    func retireInstance(_ id: String) async throws { try await perform(ClusterCommand(.retireInstance, instance: id)) }
+    func retireInstance(_ id: String) async throws { try await perform(.retireInstance(instance: id)) }
 
     func removeInstance(_ id: String, awaitsActivity: Bool) async throws {
-        var command = ClusterCommand(.removeInstance, instance: id)
-        command.awaitsActivity = awaitsActivity
-        try await perform(command)
+        try await perform(.removeInstance(instance: id, awaitsActivity: awaitsActivity))
     }
 
     func configureInstance(_ id: String, settings: [String: String], replacing names: Set<String>?) async throws {
-        var command = ClusterCommand(.configureInstance, instance: id)
-        command.settings = settings
-        command.replaced = names
-        try await perform(command)
+        try await perform(.configureInstance(instance: id, settings: settings, replaced: names))
     }
 
     func setPromotionTier(_ tier: Int, of instance: String) async throws {
-        var command = ClusterCommand(.configureInstance, instance: instance)
-        command.tier = tier
-        try await perform(command)
+        try await perform(.setTier(instance: instance, tier: tier))
     }
 
     func ensureEndpoint(_ spec: EndpointSpec) async throws -> String {
-        var command = ClusterCommand(.ensureEndpoint)
         let kind: EndpointTopology.Kind =
             switch spec.kind {
             case .reader: .customReader
             case .writer: .customWriter
             case .any: .customAny
             }
-        command.endpoint = EndpointCommand(
+        let endpoint = EndpointCommand(
             name: spec.id, cluster: spec.cluster, kind: kind, members: spec.members, excluded: spec.excluded)
-        return try await host(command)
+        return try await host(.ensureEndpoint(endpoint))
     }
 
     func removeEndpoint(_ id: String) async throws {
-        var command = ClusterCommand(.removeEndpoint)
-        command.endpoint = EndpointCommand(name: id, cluster: "", kind: .customAny)
-        try await perform(command)
+        try await perform(.removeEndpoint(name: id))
     }
 
     func proxyHost(_ id: String, port: Int) async throws -> String {
-        var command = ClusterCommand(.proxyHost)
-        command.proxy = ProxyCommand(name: id)
-        command.port = port
-        return try await host(command)
+        try await host(.proxyHost(proxy: id, port: port))
     }
 
     func networkHost(ofProxy id: String, port: Int) async throws -> String? {
-        var command = ClusterCommand(.networkHost)
-        command.proxy = ProxyCommand(name: id)
-        command.port = port
-        return try await perform(command).host
+        try await perform(.networkHost(proxy: id, port: port)).host
     }
 
     func releaseNetworkHost(ofProxy id: String) async throws {
-        var command = ClusterCommand(.releaseNetworkHost)
-        command.proxy = ProxyCommand(name: id)
-        try await perform(command)
+        try await perform(.releaseNetworkHost(proxy: id))
     }
 
     func ensureProxy(_ spec: ProxySpec) async throws -> Bool {
-        var command = ClusterCommand(.ensureProxy)
         var proxy = ProxyCommand(name: spec.id)
         proxy.configuration = spec.configuration
         proxy.hosts = spec.hosts
         proxy.targets = spec.targets.map { ProxyCommand.Target(host: $0.host, port: $0.port) }
-        command.proxy = proxy
-        return try await perform(command).host != nil
+        return try await perform(.ensureProxy(proxy)).isListening == true
     }
 
     func removeProxy(_ id: String) async throws {
-        var command = ClusterCommand(.removeProxy)
-        command.proxy = ProxyCommand(name: id)
-        try await perform(command)
+        try await perform(.removeProxy(proxy: id))
     }
 
     func setPassword(_ password: String, of cluster: String) async throws {
-        var command = ClusterCommand(.setPassword, cluster: cluster)
-        command.password = password
-        try await perform(command)
+        try await perform(.setPassword(cluster: cluster, password: password))
     }
 
-    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>, reason: String) async throws {
-        var command = ClusterCommand(.failover, cluster: cluster, instance: target)
-        command.avoided = avoided
-        command.reason = reason
-        try await perform(command)
+    func failover(cluster: String, to target: String?, avoiding avoided: Set<String>) async throws {
+        var request = FailoverRequest(of: cluster, to: target, reason: "requested")
+        request.avoided = avoided
+        try await perform(.failover(request))
     }
 
     @discardableResult

@@ -33,16 +33,33 @@ struct RegionOptions: ParsableArguments {
         return found
     }
 
+    /// Without this check, a mistyped directory would look like a region in which nothing has happened.
+    func existingDirectory() throws -> DataDirectory {
+        let found = try readableDirectory()
+        guard FileManager.default.fileExists(atPath: found.path) else {
+            throw RegionError(
+                "there is no region in \(found.path)", remedy: "start one with `borealis up`, or specify --data")
+        }
+        return found
+    }
+
     /// For commands on files that count only on the supervisor's machine.
     func supervisorsDirectory() throws -> DataDirectory {
-        let found = try readableDirectory()
+        let found = try existingDirectory()
         try found.checkIsNoHost()
+        return found
+    }
+
+    /// For commands that change such files. The region must still be able to read them afterwards.
+    func settingsDirectory() throws -> DataDirectory {
+        let found = try supervisorsDirectory()
+        try found.checkOwner()
         return found
     }
 
     /// For commands that read the control plane's records. A host has those only from when it was the supervisor.
     func recordsDirectory() throws -> DataDirectory {
-        let found = try readableDirectory()
+        let found = try existingDirectory()
         if found.isOfHost { Terminal.note("this machine is a host: the current records are on the supervisor's") }
         return found
     }

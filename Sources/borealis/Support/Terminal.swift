@@ -19,9 +19,11 @@ enum Terminal {
         hasColour ? "\u{1b}[\(colour.rawValue)m\(text)\u{1b}[0m" : text
     }
 
-    /// Strips control characters, since text from clients may contain terminal escape sequences.
+    /// Escapes control characters, since text from clients may contain terminal escape sequences. Dropping them would
+    /// make the line after an SQL comment look like a part of it.
     static func printable(_ text: String) -> String {
-        String(String.UnicodeScalarView(text.unicodeScalars.filter { $0.properties.generalCategory != .control }))
+        text.unicodeScalars.map { $0.properties.generalCategory == .control ? $0.escaped(asASCII: true) : "\($0)" }
+            .joined()
     }
 
     /// Prints a progress line to stderr.

@@ -153,6 +153,12 @@ class Failed(Exception):
         super().__init__(f"{' '.join(result.args)} ended with {result.returncode}: {self.line}")
 
 
+def cluster_command(action, **fields):
+    """A request with a case of `ClusterCommand`. Swift encodes a payload without a label as `_0`."""
+    is_labelled = action not in ("ensureCluster", "ensureInstance", "failover")
+    return {"command": "cluster", "cluster": {action: fields if is_labelled else {"_0": fields}}}
+
+
 class Region:
     """One data directory and whatever runs in it."""
 
@@ -195,7 +201,7 @@ class Region:
 
     def perform(self, action, **fields):
         """Sends a cluster command as the control plane does. Returns whether it was carried out."""
-        return self.ask({"command": "cluster", "cluster": {"action": action, **fields}}, timeout=60)["ok"]
+        return self.ask(cluster_command(action, **fields), timeout=60)["ok"]
 
     def status(self):
         """The output of `status --json`, or None while nothing responds.

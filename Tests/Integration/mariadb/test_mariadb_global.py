@@ -242,7 +242,8 @@ def test_a_repeatedly_killed_secondary_applies_nothing_twice(regions, seed, rng)
                 home.crash(rng)
                 home.up()
             else:
-                home.fault("crash-writer")
+                # It may be restarting by itself just now.
+                until("its engine is killed", lambda: home.command("fault", "crash-writer", check=False).returncode == 0)
     finally:
         bank.stop()
     with regions.connect(AWAY) as connection:

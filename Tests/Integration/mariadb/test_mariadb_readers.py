@@ -403,3 +403,18 @@ def test_a_reader_mounted_while_the_writer_is_busy_is_remounted_afterwards(make_
     assert not compare(cluster["writer"]["url"], cluster["readers"][0]["url"], False)
     region.wait_logged("storage", "it was mounted while the writer was busy")
     region.down()
+
+
+@pytest.mark.long
+def test_replacing_the_only_reader_does_not_restart_the_writer(make_maria):
+    region = make_maria()
+    region.up("--readers", 1)
+    before = available(region, 1)
+    region.command("instance", "remove", before["readers"][0]["id"])
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE meanwhile")
+    region.command("instance", "add")
+    after = available(region, 1)
+    assert after["writer"]["pid"] == before["writer"]["pid"]
+    with Connection(after["readers"][0]["url"]) as reader:
+        assert reader.value("SHOW DATABASES LIKE 'meanwhile'") == "meanwhile"

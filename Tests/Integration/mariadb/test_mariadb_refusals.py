@@ -28,6 +28,7 @@ def test_an_api_cluster_without_its_engine_says_why(make_region):
     assert "cluster shop cannot start: no usable MariaDB server" in result.stderr
     cluster = region.cluster()
     assert cluster["status"] == "stopped" and "--mariadb-bin" in cluster["reason"]
+    assert 'WriterDown{DBClusterIdentifier="shop"} 1' in region.command("status", "--metrics").stdout
 
 
 def disguised(region, version):

@@ -47,7 +47,7 @@ extension Supervisor {
 
     private func policy(for cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> PausePolicy {
         let running = records.filter(\.isRunning)
-        let isSettled = !running.isEmpty && areServing(running, of: cluster) && cluster.failover?.isComplete != false
+        let isSettled = !running.isEmpty && areServing(running, of: cluster) && cluster.pendingFailover == nil
         let settled = memory.withLock { memory -> Duration? in
             guard isSettled else {
                 memory.settled[cluster.id] = nil
@@ -55,13 +55,13 @@ extension Supervisor {
             }
             let since = memory.settled[cluster.id] ?? .now
             memory.settled[cluster.id] = since
-            return since.duration(to: .now)
+            return since.elapsed
         }
         let addresses = try endpointIDs(of: cluster).union(records.map { EndpointRecord.id(instance: $0.id) })
         let endpoints = endpointReports.filter { addresses.contains($0.id) }
         var policy = PausePolicy(
             seconds: cluster.pauseSeconds, isPaused: cluster.isPaused,
-            settledMilliseconds: settled.map { Int($0 / .milliseconds(1)) },
+            settledMilliseconds: settled.map(\.inMilliseconds),
             endpoints: endpoints.map {
                 PausePolicy.Endpoint(waiting: $0.waiting, quietMilliseconds: $0.quietMilliseconds)
             })
@@ -86,7 +86,7 @@ extension Supervisor {
         do {
             if try !isUsed(records), try holdClients(of: cluster, records) {
                 // A client may connect directly during the wait for the lock.
-                isPaused = try commandLock.withLock { _ in try !isUsed(records) && decidePause(of: cluster, records) }
+                isPaused = try exclusively { try !isUsed(records) && decidePause(of: cluster, records) }
             }
         } catch {
             logger.info("cannot pause a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
@@ -103,8 +103,7 @@ extension Supervisor {
     /// Whether any client is connected directly to an engine, as proxies are.
     private func isUsed(_ records: [InstanceRecord]) throws -> Bool {
         try records.filter(\.isRunning).contains { record in
-            var request = AdminRequest(.users)
-            request.instance = record.id
+            let request = AdminRequest(.users, instance: record.id)
             return try client(ofInstance: record.id).send(request, timeoutSeconds: 5).required(\.users, "users") > 0
         }
     }
@@ -125,7 +124,7 @@ extension Supervisor {
 
     /// - Returns: false if there have been commands for the cluster meanwhile
     private func decidePause(of cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> Bool {
-        guard try setup.metadata.instances().filter({ $0.cluster == cluster.id }) == records,
+        guard try setup.metadata.instances(of: cluster.id) == records,
             try setup.metadata.setPaused(true, cluster: cluster.id)
         else { return false }
         logger.notice("pausing an idle cluster", metadata: ["cluster": "\(cluster.id)"])
@@ -170,7 +169,7 @@ extension Supervisor {
         // Another command or a client may have begun the resume.
         guard let began = memory.withLock({ $0.resumed[id] }) else { return }
         defer { memory.withLock { if $0.resumed[id] == began { $0.resumed[id] = nil } } }
-        let left = Duration.seconds(EndpointService.holdSeconds) - began.duration(to: .now)
+        let left = Duration.seconds(EndpointService.holdSeconds) - began.elapsed
         try waitUntil(timeout: left, every: .milliseconds(20)) {
             guard !isEnding, let cluster = try setup.metadata.cluster(id) else {
                 return true

@@ -50,7 +50,7 @@ extension Supervisor {
                     endpoint.hasAlternatives = true
                     return endpoint
                 }
-                let isResuming = resumed[cluster.id].map { $0.duration(to: .now) < Self.readerPatience } ?? false
+                let isResuming = resumed[cluster.id].map { $0.elapsed < Self.readerPatience } ?? false
                 return EndpointTopology.Cluster(
                     id: cluster.id, endpoints: shared + atMachines + ownEndpoints(of: members, in: cluster),
                     instances: members.map { member in
@@ -60,7 +60,8 @@ extension Supervisor {
                             mailbox: isHere ? EngineSettings.mailbox(in: directory.engine(member.id)) : nil,
                             isWriter: member.id == cluster.writer,
                             isAvailable: isOpen && takesClients(member, among: members, of: cluster))
-                    }, awaitsReader: isResuming && members.count > 1 ? true : nil)
+                    }, awaitsReader: isResuming && members.count > 1 ? true : nil,
+                    clientsSpeakFirst: cluster.engine == .postgres)
             })
     }
 
@@ -71,7 +72,7 @@ extension Supervisor {
             let silent = heard(of: member.id)?.status.watch.silentMilliseconds ?? 0
             return serves(member.id, as: .reader) && silent <= FailoverPolicy.silenceLimitMilliseconds
                 && !isCutOff(member.id, from: cluster.writer)
-                && !retired.withLock { $0.contains(member.id) }
+                && !draining.withLock { $0.contains(member.id) }
         }
         // No failover will come if all instances are on the unreachable machine, which others may still reach.
         if let host = hosts[member.zone], host.contact == nil, members.allSatisfy({ $0.zone == member.zone }) {
@@ -122,13 +123,14 @@ extension Supervisor {
             id: id, cluster: cluster.id, kind: command.kind,
             host: try known?.host ?? setup.chooseEndpointHost(id, port: cluster.port), members: command.members,
             excluded: command.excluded)
-        if record != known {
-            try setup.metadata.save(record)
+        if record != known { try setup.metadata.save(record) }
+        // A retry of this command would find nothing changed.
+        try retellingOnError(cluster.id) {
             try setup.assignNetworkHosts()
-            try setup.saveCopies()
-            // Instances need their cluster's addresses for their certificates, and to check IAM tokens.
-            if known == nil { try saveAndTellInstances(of: cluster.id) }
+            if record != known { try setup.saveCopies() }
         }
+        // Instances need their cluster's addresses for their certificates, and to check IAM tokens.
+        if known == nil { try saveAndTellInstances(of: cluster.id) }
         return try shownHost(id, orElse: record.host)
     }
 
@@ -136,10 +138,8 @@ extension Supervisor {
         let id = EndpointRecord.id(custom: name)
         let known = try setup.metadata.endpoints().first { $0.id == id }
         try setup.metadata.removeEndpoint(id)
-        try setup.saveCopies()
-        if let cluster = try setup.metadata.cluster(known?.cluster) {
-            try saveAndTellInstances(of: cluster.id)
-        }
+        guard let cluster = try setup.metadata.cluster(known?.cluster) else { return try setup.saveCopies() }
+        try saveAndTellInstances(of: cluster.id)
     }
 
     /// The latest reports of all machines' endpoint processes.

@@ -55,7 +55,7 @@ extension Supervisor {
 
     /// The VDL of each volume that has a running writer.
     private func durableEnds() throws -> [VolumeID: LSN] {
-        let writers = instances().filter { $0.part == .writer }
+        let writers = askInstances().filter { $0.part == .writer }
         var ends: [VolumeID: LSN] = [:]
         for cluster in try setup.runnableClusters() {
             ends[cluster.volume] = writers.first { $0.cluster == cluster.id }?.driver.map { LSN($0.vdl) }
@@ -64,48 +64,6 @@ extension Supervisor {
     }
 
     func durableEnd(of cluster: ClusterRecord) -> LSN { (try? durableEnds())?[cluster.volume] ?? .zero }
-
-    /// Runs the part of a command that needs the object store or all storage nodes. That can be slow, so it runs
-    /// before `perform`, without blocking other commands.
-    ///
-    /// - Parameter emit: receives progress messages
-    /// - Returns: the initial content of a new cluster; nil for a new database
-    func prepare(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> ClusterContent? {
-        let cluster = try setup.metadata.cluster(command.cluster)
-        switch command.action {
-        case .ensureCluster where cluster == nil:
-            guard let request = command.restore else { return nil }
-            guard request.isClone != true else {
-                return .shared(try clone(named(request.source), under: command.masterKey, emit: emit))
-            }
-            return .copy(try waitingForObjectStore { try backups.origin(of: request, durableEnd) })
-        case .ensureCluster:
-            // The status omits such a cluster, so the caller took its name to be free.
-            if let cluster, command.restore != nil, !setup.isWanted(cluster) {
-                throw RegionError(
-                    "cluster \(cluster.id) already exists, but is not running because of --no-demo or --engine",
-                    remedy: "choose another name")
-            }
-        case .ensureSnapshot:
-            guard let cluster else {
-                throw RegionError("there is no cluster \(command.cluster ?? "")", remedy: "see `borealis status`")
-            }
-            let source = try setup.metadata.onLastWrittenVolume(cluster)
-            try backups.ensureSnapshot(try named(command.snapshot), of: source, atLeast: durableEnd(of: source))
-        case .copySnapshot:
-            guard let request = command.restore else { return nil }
-            try waitingForObjectStore {
-                try backups.copy(
-                    request, to: try named(command.snapshot), under: command.masterKey, durableEnd,
-                    isAwaited: { emit(.progress("the data is ready")) })
-            }
-        case .removeSnapshot:
-            try waitingForObjectStore { try backups.removeSnapshot(try named(command.snapshot)) }
-            backups.leftovers.signal()
-        default: break
-        }
-        return nil
-    }
 
     /// Deletes a removed cluster's backups by expiring them, so that the deletion survives a restart of the region.
     func removeBackups(of volume: String) throws {

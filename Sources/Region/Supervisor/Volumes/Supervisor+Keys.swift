@@ -41,7 +41,7 @@ extension Supervisor {
 
     func rewrapKeys() throws {
         // Without the lock, a concurrently changed master password would be overwritten with the old one.
-        if try commandLock.withLock({ _ in try setup.rewrapKeys() }) { try setup.saveRoles() }
+        if try exclusively({ try setup.rewrapKeys() }) { try setup.saveRoles() }
     }
 
     /// Refuses to make a key or a version that could not be kept.
@@ -71,7 +71,7 @@ extension Supervisor {
 
     /// Waits until no successor could lack a key that was just made. `isInCharge` takes seconds to notice a partition.
     func awaitKeyringCopy() throws {
-        guard Succession.isEnough(hosts.count - 1) else { return }
+        guard canHaveSuccessor else { return }
         try? setup.saveCopies()
         waitUntil(timeout: Self.copyPatience) { isMetadataCopied }
         guard isMetadataCopied else {

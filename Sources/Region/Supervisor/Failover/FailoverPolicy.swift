@@ -23,7 +23,7 @@ package struct FailoverPolicy {
     /// A reader that lags this much more than another probably has a slow link or machine.
     package static let lagMarginMilliseconds = 5000
     /// A writer's trouble began at most this long after its last heartbeat.
-    private static let beatMilliseconds = Int(InstanceRunner.beatInterval / .milliseconds(1))
+    private static let beatMilliseconds = InstanceRunner.beatInterval.inMilliseconds
     /// A driver that reaches fewer nodes than this while others reach enough is cut off.
     private static let quorum = Membership.writeQuorum
 
@@ -137,7 +137,7 @@ package struct FailoverPolicy {
     /// Whether the instance has long been stuck attaching its volume, initially or after an engine exit, because too
     /// few storage nodes answer.
     private static func waitsForNodes(_ status: InstanceStatus) -> Bool {
-        status.phase != .available && status.watch.answeringNodes ?? quorum < quorum
+        status.phase != .available && status.watch.reachesQuorum == false
             && status.watch.answeringMilliseconds ?? 0 >= absenceLimitMilliseconds
     }
 
@@ -209,7 +209,7 @@ package struct FailoverPolicy {
     /// and not probed them yet.
     private func reaches(_ member: Member, forMilliseconds least: Int = 0) -> Bool? {
         guard case .seen(let status, _) = member.sight else { return nil }
-        return status.watch.answeringNodes.map { $0 >= Self.quorum && status.watch.answeringMilliseconds ?? 0 >= least }
+        return status.watch.reachesQuorum.map { $0 && status.watch.answeringMilliseconds ?? 0 >= least }
     }
 
     /// Whether the member's count of storage nodes is younger than the given time.

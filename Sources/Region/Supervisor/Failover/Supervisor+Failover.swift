@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import Synchronization
 internal import Threads
+internal import VolumeModel
 
 /// Failover: giving a cluster a new writer.
 ///
@@ -19,25 +20,27 @@ extension Supervisor {
     private static let handoverMilliseconds = 1500
     /// The timeout for a command. A process that misses it will be fenced by the new epoch.
     private static let commandSeconds = 2
+    /// Long enough for a reader to count the storage nodes again.
+    private static let recountPatience: Duration = .seconds(6)
 
     /// Promotes a reader. Returns its name once the decision is made; the status shows when the failover completes.
     /// The caller has awakened the cluster.
-    func failOver(_ command: ClusterCommand) throws -> String {
-        let id = try clusterID(command.cluster)
+    func failOver(_ request: FailoverRequest) throws -> String {
+        let id = request.cluster
         let cluster = try self.cluster(id)
         guard let writer = cluster.writer else { throw try noWriter(in: id) }
         guard !cluster.isPaused else { throw RegionError("\(id) has just been paused", remedy: "try again") }
         let records = try setup.metadata.instances(of: id)
-        if let target = command.instance {
+        if let target = request.instance {
             guard target != writer else { return writer }
             guard records.contains(where: { $0.id == target }) else {
                 throw RegionError("\(id) has no instance \(target)", remedy: "see `borealis status`")
             }
         }
-        if let failover = cluster.failover, !failover.isComplete {
-            let age = memory.withLock { $0.decided[id] }?.duration(to: .now) ?? uptime
+        if let failover = cluster.pendingFailover {
+            let age = memory.withLock { $0.decided[id] }?.elapsed ?? uptime
             let isOverdue = age > .milliseconds(FailoverPolicy.absenceLimitMilliseconds)
-            guard isOverdue, command.instance != nil else {
+            guard isOverdue, request.instance != nil else {
                 throw RegionError(
                     "a failover of \(id) to \(failover.to) is under way",
                     remedy: isOverdue
@@ -45,8 +48,8 @@ extension Supervisor {
                 )
             }
         }
-        if command.mustKeepWriter == true, let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
-        let eligible: Set = command.instance.map { [$0] } ?? Set(records.map(\.id)).subtracting(command.avoided ?? [])
+        if request.isFromCommandLine == true, let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
+        let eligible: Set = request.instance.map { [$0] } ?? Set(records.map(\.id)).subtracting(request.avoided ?? [])
         let policy = FailoverPolicy(
             members: records.map(member).filter { $0.id == writer || eligible.contains($0.id) }, writer: writer)
         // A requested failover does not wait until a reader is known to reach the storage nodes.
@@ -54,14 +57,32 @@ extension Supervisor {
             try checkHasWriter(cluster)
             let name = ClusterChoice.label(id, apiName: cluster.apiName)
             throw RegionError(
-                command.instance.map { "\($0) does not accept connections" } ?? "\(name) has no available reader",
+                request.instance.map { "\($0) does not accept connections" } ?? "\(name) has no available reader",
                 remedy: "add one with `borealis instance add`, or wait until it is available")
         }
-        try failOver(cluster, to: target.id, reason: command.reason ?? "it was requested", isPlanned: true)
+        guard !lacksQuorum(target.id) else {
+            throw RegionError(
+                "\(target.id) reaches fewer than four storage nodes",
+                remedy: "repair its network, or choose another reader")
+        }
+        try failOver(cluster, to: target.id, reason: request.reason, isPlanned: true)
         guard try !setup.metadata.clusters().contains(where: { $0.writer == writer }) else {
             throw RegionError("\(target.id) has just been stopped, paused or removed", remedy: "try again")
         }
         return target.id
+    }
+
+    /// A reader can serve from its cache and the writer's stream without the storage nodes, but could not take over.
+    private func lacksQuorum(_ reader: String) -> Bool {
+        heard(of: reader)?.status.watch.reachesQuorum == false
+    }
+
+    /// After an outage, gives the target, or else any reader, time to notice that the storage nodes are back.
+    func awaitRecount(in cluster: String, of target: String? = nil) throws {
+        let writer = try self.cluster(cluster).writer
+        let members = try target.map { [$0] } ?? setup.metadata.instances(of: cluster).map(\.id)
+        let readers = members.filter { $0 != writer }
+        waitUntil(timeout: Self.recountPatience) { readers.isEmpty || !readers.allSatisfy(lacksQuorum) }
     }
 
     func failOver(_ cluster: ClusterRecord, to target: String, reason: String, isPlanned: Bool) throws {
@@ -104,10 +125,9 @@ extension Supervisor {
     /// Makes a writer's engine flush while it still serves, to shorten its shutdown or a recovery from its log. Best
     /// effort, with a timeout.
     func settle(_ id: String) {
-        var request = AdminRequest(.settle)
-        request.instance = id
         do {
-            _ = try client(ofInstance: id).send(request, timeoutSeconds: Self.commandSeconds)
+            _ = try client(ofInstance: id).send(
+                AdminRequest(.settle, instance: id), timeoutSeconds: Self.commandSeconds)
         } catch { logger.info("cannot checkpoint the writer", metadata: ["error": "\(error)"]) }
     }
 
@@ -115,13 +135,11 @@ extension Supervisor {
     /// one sends the command without waiting, since the old writer is fenced anyway.
     private func stopOld(_ id: String, isPlanned: Bool) {
         guard heard(of: id) != nil else { return }
-        var request = AdminRequest(.release)
-        request.instance = id
-        request.release = Release(milliseconds: isPlanned ? Self.handoverMilliseconds : 0, part: .writer)
-        let (client, sent) = (client(ofInstance: id), request)
-        guard isPlanned else { return startThread("tell") { _ = try? client.send(sent, timeoutSeconds: 5) } }
+        let release = Release(milliseconds: isPlanned ? Self.handoverMilliseconds : 0, part: .writer)
+        let (client, request) = (client(ofInstance: id), AdminRequest(.release, instance: id, release: release))
+        guard isPlanned else { return startThread("tell") { _ = try? client.send(request, timeoutSeconds: 5) } }
         let end = ContinuousClock.now + .milliseconds(Self.handoverMilliseconds + 500)
-        _ = try? client.send(sent, timeoutSeconds: Self.commandSeconds)
+        _ = try? client.send(request, timeoutSeconds: Self.commandSeconds)
         waitUntil(timeout: end - .now, every: .milliseconds(5)) { heard(of: id) == nil }
     }
 
@@ -137,7 +155,7 @@ extension Supervisor {
         record.milliseconds = memory.withLock { memory in
             // One instance serves, so the failure was not common to all, and abandoned writers are candidates again.
             for member in records { memory.givenUp[member.id] = nil }
-            return memory.decided.removeValue(forKey: cluster.id).map { Int($0.duration(to: .now) / .milliseconds(1)) }
+            return memory.decided.removeValue(forKey: cluster.id).map(\.elapsed.inMilliseconds)
         }
         CrashPoint.pass("new-available")
         try setup.metadata.complete(record, cluster: cluster.id)
@@ -171,15 +189,13 @@ extension Supervisor {
         let decision = ContinuousClock.now + .seconds(2)
         let completion = ContinuousClock.now + .seconds(15)
         while !isEnding, ContinuousClock.now < completion {
-            guard
-                let cluster = try? setup.metadata.clusters().first(where: { $0.writer == id || $0.failover?.from == id }
-                ),
-                let count = try? setup.metadata.instances().count(where: { $0.cluster == cluster.id }), count > 1
+            guard let cluster = try? setup.metadata.cluster(setup.metadata.instance(id)?.cluster),
+                let count = try? setup.metadata.instances(of: cluster.id).count, count > 1
             else { return }
             if cluster.writer == id {
                 // No reader is ready to take over, or the supervisor has just started.
                 if ContinuousClock.now >= decision || !hasReadyReader(cluster) { return }
-            } else if cluster.failover?.isComplete ?? true {
+            } else if cluster.pendingFailover?.from != id {
                 return
             }
             usleep(10_000)
@@ -187,9 +203,9 @@ extension Supervisor {
     }
 
     private func hasReadyReader(_ cluster: ClusterRecord) -> Bool {
-        guard let writer = cluster.writer,
-            let records = try? setup.metadata.instances().filter({ $0.cluster == cluster.id })
-        else { return false }
+        guard let writer = cluster.writer, let records = try? setup.metadata.instances(of: cluster.id) else {
+            return false
+        }
         return FailoverPolicy(members: records.map(member), writer: writer).candidate != nil
     }
 }

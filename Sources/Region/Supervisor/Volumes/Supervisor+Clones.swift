@@ -133,7 +133,7 @@ extension Supervisor {
     func waitForNodes(_ placement: [NodeID], _ reader: VolumeReader, _ tell: (String) -> Void) throws -> [NodeID] {
         let began = ContinuousClock.now
         while true {
-            let waited = began.duration(to: .now)
+            let waited = began.elapsed
             var obstacle = "a storage node is still joining the volume"
             if let holders = reader.holders(among: placement) {
                 let needed = waited < Self.patience.all ? Membership.copies : Membership.writeQuorum

@@ -53,15 +53,19 @@ extension Supervisor {
 
     /// Sets a cluster's global role. A demotion is recorded before the old volume is dropped, and the failover that
     /// caused it afterwards, so that a retry after a crash completes the remaining steps.
-    func setGlobalPart(_ command: ClusterCommand) throws {
-        let id = try named(command.cluster)
-        guard var part = command.global else { throw Self.unclear }
+    func setGlobalPart(_ part: GlobalPart, of id: String) throws {
+        var part = part
         let cluster = try cluster(id)
         let known = try setup.globalPart(of: cluster)
         part.noteDetachment(after: known)
         if part.isPrimary, known?.isPrimary == false, cluster.state == .creating {
             // Without a former copy it would begin with an empty database, and the other regions would copy that.
             guard try setup.metadata.fallBack(id) else {
+                // A removed member must not begin another copy, which would have the primary's later writes.
+                if part.globalCluster == nil, var removed = known, removed.source.take() != nil {
+                    try setup.save(removed, of: id)
+                    try tellMembers(of: id)
+                }
                 throw RegionError(
                     "\(id) has no complete copy of the primary cluster",
                     remedy: part.isShared
@@ -99,7 +103,7 @@ extension Supervisor {
 
     /// Refills a secondary cluster whose instance reports that it can no longer follow the primary.
     func repeatCopy(of cluster: ClusterRecord, after volume: String) throws {
-        try commandLock.withLock { _ in
+        try exclusively {
             // It may have been promoted while this thread waited for the lock.
             let cluster = try self.cluster(cluster.id)
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
@@ -141,7 +145,7 @@ extension Supervisor {
             let snapshots = (try? backups.knownSnapshots()) ?? [:]
             if snapshots[name] != nil {
                 try setup.metadata.endSaving(cluster.volume)
-            } else if start.duration(to: .now) > Self.snapshotPatience {
+            } else if start.elapsed > Self.snapshotPatience {
                 logger.error("discarding a volume without its snapshot", metadata: ["snapshot": "\(name)"])
                 backups.state.withLock { $0.requests[name] = nil }
                 try setup.metadata.endSaving(cluster.volume)
@@ -160,7 +164,7 @@ extension Supervisor {
         for id in setup.awaited.removeAll() where !isEnding {
             logger.warning(
                 "starting a primary cluster without confirmation from other regions", metadata: ["cluster": "\(id)"])
-            do { try commandLock.withLock { _ in try tellMembers(of: id) } } catch {
+            do { try exclusively { try tellMembers(of: id) } } catch {
                 logger.error("cannot start a cluster", metadata: ["cluster": "\(id)", "error": "\(error)"])
             }
         }

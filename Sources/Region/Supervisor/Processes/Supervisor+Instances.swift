@@ -58,7 +58,7 @@ extension Supervisor {
     private func tell(_ adoption: Adoption, to keeper: any RoleKeeper) {
         guard let pid = keeper.pid else { return }
         // The request would fail or time out, and other commands would wait for that.
-        let isHung = keeper.hasFailedDisk || adoption.instance == nil && isFrozen(keeper)
+        let isHung = keeper.hasFailedDisk || adoption.instance == nil && isSilent(keeper)
         guard !isHung else { return tell(adoption, onceReady: keeper, as: pid) }
         var request = AdminRequest(.adopt)
         request.adoption = adoption
@@ -86,7 +86,7 @@ extension Supervisor {
             // Without a pause, a process that drops every connection would be called in a tight loop.
             usleep(100_000)
             waitUntil(every: .milliseconds(100)) {
-                isEnding || keeper.pid != pid || !keeper.hasFailedDisk && !isFrozen(keeper) && keeper.client.isListening
+                isEnding || keeper.pid != pid || !keeper.hasFailedDisk && !isSilent(keeper) && keeper.client.isListening
             }
             let missed = memory.withLock { $0.untold.removeValue(forKey: process) } ?? [:]
             for adoption in missed.values where !isEnding && keeper.pid == pid { tellAgain(adoption, to: keeper) }
@@ -94,14 +94,14 @@ extension Supervisor {
     }
 
     private func tellAgain(_ adoption: Adoption, to keeper: any RoleKeeper) {
-        guard let id = adoption.instance?.id else { return commandLock.withLock { _ in tell(adoption, to: keeper) } }
+        guard let id = adoption.instance?.id else { return exclusively { tell(adoption, to: keeper) } }
         adoptCurrent(id)
     }
 
     /// Like `adopt`, after a wait in which the instance may have been changed, stopped or removed. Takes `commandLock`.
     func adoptCurrent(_ id: String, keyKnown: Bool = false) {
         do {
-            try commandLock.withLock { _ in
+            try exclusively {
                 if let record = try wanted(id) { try adopt(record, keyKnown: keyKnown) }
             }
         } catch {
@@ -123,7 +123,7 @@ extension Supervisor {
 
     func releaseUnlessWanted(_ id: String) {
         do {
-            try commandLock.withLock { _ in
+            try exclusively {
                 guard try wanted(id) == nil else { return }
                 try release(id)
             }
@@ -138,10 +138,8 @@ extension Supervisor {
     func release(_ id: String) throws {
         switch setup.layout {
         case .compact:
-            var request = AdminRequest(.release)
-            request.instance = id
             for keeper in keepers where keeper.hostsNodes && keeper.pid != nil {
-                _ = try keeper.client.send(request, timeoutSeconds: 10)
+                _ = try keeper.client.send(AdminRequest(.release, instance: id), timeoutSeconds: 10)
             }
         case .zones: endProcess(RoleKind.instance.role(id))
         }

@@ -115,7 +115,7 @@ final class ChildKeeper: RoleKeeper {
             }
             let began = ContinuousClock.now
             runOnce()
-            waitUntil(timeout: backoff.delay(afterRunOf: began.duration(to: .now))) { state.withLock { $0.isStopping } }
+            waitUntil(timeout: backoff.delay(afterRunOf: began.elapsed)) { state.withLock { $0.isStopping } }
         }
     }
 

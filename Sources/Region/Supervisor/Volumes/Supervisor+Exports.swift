@@ -12,9 +12,7 @@ extension Supervisor {
         let id = try command.isForReplica == true ? clusterID(command.cluster) : clusterID(typed: command.cluster)
         let cluster = try cluster(id)
         try cluster.checkIsFilled()
-        guard let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume }) else {
-            throw RegionError("the metadata refers to an unknown volume", remedy: "restore it from a backup")
-        }
+        let volume = try setup.metadata.volume(of: cluster)
         if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
         let lsn = try command.at ?? (command.isForReplica == true ? startPoint(of: cluster) : newestPoint(of: cluster))
         return VolumeExport.Place(

@@ -41,7 +41,7 @@ extension Supervisor {
     }
 
     private func unattendedVolumes() throws -> [VolumeID] {
-        try setup.metadata.clusters().filter(isUnattended).map(\.volume) + formerVolumes()
+        try setup.metadata.clusters().filter(isUnattended).map(\.volume) + keptVolumes()
     }
 
     private func runStandIns(for volumes: [VolumeID], bringingIn new: NodeID?, instruct: (VolumeDriver) -> Void) throws
@@ -86,12 +86,12 @@ extension Supervisor {
 
     /// All volumes that a new node has to join, each with its cluster if it still has one.
     func replicatedVolumes() throws -> [(id: VolumeID, cluster: ClusterRecord?)] {
-        try setup.metadata.clusters().map { ($0.volume, $0) } + formerVolumes().map { ($0, nil) }
+        try setup.metadata.clusters().map { ($0.volume, $0) } + keptVolumes().map { ($0, nil) }
     }
 
     /// The volumes that clusters had before a backtrack or an unfinished reseed. One that has missed an earlier
     /// replacement is left to its backups.
-    func formerVolumes() throws -> [VolumeID] {
+    func keptVolumes() throws -> [VolumeID] {
         let nodes = Set(try setup.metadata.nodes().map(\.id))
         return try (setup.metadata.backtrackedVolumes() + setup.metadata.fallbacks().map(\.volume)).filter { volume in
             try setup.metadata.groups(of: volume).allSatisfy { nodes.isSuperset(of: $0.membership.nodes) }

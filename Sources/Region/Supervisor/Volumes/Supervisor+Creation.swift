@@ -25,7 +25,7 @@ extension Supervisor {
                     isAwaited = true
                     // A writer that is about to stop may report `created` for the volume that is being replaced.
                     if writer.created, writer.volume == "\(cluster.volume)" {
-                        try commandLock.withLock { _ in try noteCreation(of: cluster) }
+                        try exclusively { try noteCreation(of: cluster) }
                     } else if let volume = writer.incompleteVolume {
                         try repeatCreation(of: cluster, after: volume, &replaced[cluster.id])
                     } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
@@ -55,8 +55,8 @@ extension Supervisor {
         try setup.metadata.setState(.available, cluster: cluster.id)
         CrashPoint.pass("cluster-filled")
         try setup.saveRoles()
-        for reader in try setup.metadata.instances()
-        where reader.cluster == cluster.id && reader.id != cluster.writer && reader.isRunning {
+        for reader in try setup.metadata.instances(of: cluster.id) where reader.id != cluster.writer && reader.isRunning
+        {
             try adopt(reader)
         }
     }
@@ -76,8 +76,6 @@ extension Supervisor {
             try setup.replaceIncompleteVolume(of: cluster.id)
             try setup.saveRoles()
         }
-        for writer in try setup.metadata.instances() where writer.id == cluster.writer && writer.isRunning {
-            try adopt(writer)
-        }
+        if let writer = try setup.metadata.instance(cluster.writer), writer.isRunning { try adopt(writer) }
     }
 }

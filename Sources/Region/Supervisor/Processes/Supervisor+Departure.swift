@@ -64,7 +64,7 @@ extension Supervisor {
         try failOver(cluster, to: target.id, reason: "its machine is shutting down", isPlanned: true)
         // The remaining readers must learn of the new writer while there is a supervisor to tell them.
         try waitUntil(timeout: Self.failoverTimeout) {
-            try setup.metadata.cluster(cluster.id)?.failover?.isComplete != false
+            try setup.metadata.cluster(cluster.id)?.pendingFailover == nil
         }
         for reader in remote where reader.id != target.id { follow(reader) }
     }

@@ -143,11 +143,11 @@ extension Supervisor {
     }
 
     private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
-        let records = try commandLock.withLock { _ in
+        let records = try exclusively {
             let isDecided = try failoverLock.withLock { _ in
                 let now = try self.cluster(cluster.id)
                 // A failover cannot complete on a volume that never becomes usable.
-                let isFailingOver = now.failover?.isComplete == false && now.state == .available
+                let isFailingOver = now.pendingFailover != nil && now.state == .available
                 return try now.writer == cluster.writer && !isFailingOver
                     && setup.metadata.nodes().placement == nodes
                     && setup.metadata.setPaused(true, cluster: cluster.id)
@@ -174,9 +174,7 @@ extension Supervisor {
     private func killReader(_ id: String) {
         switch setup.layout {
         case .compact:
-            var request = AdminRequest(.release)
-            request.instance = id
-            request.release = Release(milliseconds: 0, part: .reader)
+            let request = AdminRequest(.release, instance: id, release: Release(milliseconds: 0, part: .reader))
             _ = try? client(ofInstance: id).send(request, timeoutSeconds: 5)
         case .zones: keeper(ofRole: RoleKind.instance.role(id))?.signal(SIGKILL)
         }

@@ -27,11 +27,7 @@ extension Supervisor {
     /// Returns once the cluster has its new volume. The status shows when it accepts connections.
     ///
     /// - Parameter emit: receives progress messages
-    func goBack(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> BacktrackReport {
-        let id = try clusterID(command.cluster)
-        guard let request = command.backtrack else {
-            throw RegionError("the request has no target time", remedy: "use the same borealis version on both sides")
-        }
+    func goBack(_ id: String, _ request: BacktrackRequest, emit: (AdminReply) -> Bool) throws -> BacktrackReport {
         try awaitTurn(of: request.id, in: id, as: .backtracking)
         defer { memory.withLock { $0.exchanging[id] = nil } }
         if let known = try setup.metadata.backtracks(of: id).first(where: { $0.id == request.id }) {
@@ -108,7 +104,7 @@ extension Supervisor {
         let (volumes, current) = (try setup.metadata.volumes(), try setup.metadata.volume(of: cluster))
         let masterKey = current.dataKey.masterKey
         // A former volume that is still moving to a new node is waited for, since its backups lack its last commits.
-        let isKept = try span.until == nil || formerVolumes().contains(span.volume)
+        let isKept = try span.until == nil || keptVolumes().contains(span.volume)
         if isKept, let source = volumes.first(where: { $0.id == span.volume }) {
             let end = try backups.durableEnd(of: source.id, told: span.until == nil ? durableEnd(of: cluster) : .zero)
             do {

@@ -95,7 +95,7 @@ extension Supervisor {
 
     private func hear(_ instances: [InstanceStatus], from keeper: any RoleKeeper) {
         memory.withLock { memory in
-            if let last = memory.heard.values.lazy.map(\.at).max(), last.duration(to: .now) > Self.commonSilence {
+            if let last = memory.heard.values.lazy.map(\.at).max(), last.elapsed > Self.commonSilence {
                 memory.woke = .now
             }
             memory.heard[keeper.role] = Heard(
@@ -130,7 +130,7 @@ extension Supervisor {
         var sight = FailoverPolicy.Sight.away
         if record.isRunning {
             if let (status, ago) = heard(of: record.id) {
-                sight = .seen(status, agoMilliseconds: Int(ago / .milliseconds(1)))
+                sight = .seen(status, agoMilliseconds: ago.inMilliseconds)
             } else if isLost(record.zone) {
                 sight = .lost
             } else {
@@ -140,7 +140,7 @@ extension Supervisor {
                     return (since, memory.wasAvailable.contains(record.id))
                 }
                 sight = .gone(
-                    forMilliseconds: Int(since.duration(to: .now) / .milliseconds(1)), wasAvailable: wasAvailable)
+                    forMilliseconds: since.elapsed.inMilliseconds, wasAvailable: wasAvailable)
             }
         }
         return FailoverPolicy.Member(
@@ -190,7 +190,7 @@ extension Supervisor {
         }
         guard cluster.state == .available else { return try look(atUnfilled: cluster, records) }
         guard try !lookAfterPause(of: cluster, records) else { return }
-        if let failover = cluster.failover, !failover.isComplete {
+        if let failover = cluster.pendingFailover {
             try complete(failover, of: cluster, records)
             remind(failover, of: cluster)
         } else {
@@ -201,10 +201,10 @@ extension Supervisor {
         }
         startMissing(records, of: cluster)
         guard records.count > 1 else { return }
-        let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
+        let givenUp = memory.withLock { $0.givenUp.filter { $0.value.elapsed < Self.retryInterval } }
         let members = records.map(member)
         // Read after `members`: one of them may have been the first to wake.
-        let sinceWaking = memory.withLock { $0.woke }.map { Int($0.duration(to: .now) / .milliseconds(1)) }
+        let sinceWaking = memory.withLock { $0.woke }.map(\.elapsed.inMilliseconds)
         let policy = FailoverPolicy(
             members: members, writer: writer, givenUp: Set(givenUp.keys), awakeMilliseconds: sinceWaking ?? .max)
         if let reason = policy.loss, let target = policy.candidate {
@@ -232,7 +232,7 @@ extension Supervisor {
             FailoverPolicy(members: [member(writer)], writer: writer.id).isLost
         else { return }
         // A writer that was interrupted itself would undo an upgrade that its successor may have finished.
-        let former = cluster.failover.flatMap { $0.isComplete ? nil : $0.from }
+        let former = cluster.pendingFailover?.from
         let heirs = records.filter { $0.isRunning && $0.id != former && !isDown(zone: $0.zone) }
         guard let heir = heirs.min(by: { $0.tier < $1.tier }) else { return }
         try failOver(cluster, to: heir.id, reason: "its machine is lost", isPlanned: false)
@@ -251,14 +251,14 @@ extension Supervisor {
     /// queued in a frozen process are reordered as it wakes. Also true if the process could not be started.
     private func isMissed(_ record: InstanceRecord) -> Bool {
         guard case .gone(let milliseconds, _) = member(record).sight,
-            milliseconds > Int(Self.reminderInterval / .milliseconds(1)),
+            milliseconds > Self.reminderInterval.inMilliseconds,
             !faults.withLock({ $0.instancesDown.contains(record.id) }), (try? setup.mayRun(record)) == true
         else { return false }
         let role = process(of: record.id)
         let hasNone = keeper(ofRole: role) == nil
         return memory.withLock { memory in
             guard hasNone || memory.heard[role] != nil,
-                memory.missed[record.id].map({ $0.duration(to: .now) >= Self.reminderInterval }) ?? true
+                memory.missed[record.id].map({ $0.elapsed >= Self.reminderInterval }) ?? true
             else { return false }
             memory.missed[record.id] = .now
             return true
@@ -273,7 +273,7 @@ extension Supervisor {
         }
         return memory.withLock { memory in
             let since = memory.miscast[record.id] ?? .now
-            let isDue = isWrong == true && since.duration(to: .now) >= Self.reminderInterval
+            let isDue = isWrong == true && since.elapsed >= Self.reminderInterval
             memory.miscast[record.id] = isWrong == true && !isDue ? since : nil
             return isDue
         }
@@ -282,11 +282,11 @@ extension Supervisor {
     /// Resends the new writer's command, which may have been lost when its process exited.
     private func remind(_ failover: FailoverRecord, of cluster: ClusterRecord) {
         let isDue = memory.withLock { memory in
-            guard let last = memory.told[cluster.id], last.duration(to: .now) < Self.reminderInterval * 2 else {
+            guard let last = memory.told[cluster.id], last.elapsed < Self.reminderInterval * 2 else {
                 memory.told[cluster.id] = .now
                 return false
             }
-            guard last.duration(to: .now) >= Self.reminderInterval else { return false }
+            guard last.elapsed >= Self.reminderInterval else { return false }
             memory.told[cluster.id] = .now
             return true
         }
@@ -295,7 +295,7 @@ extension Supervisor {
 
     private func tell(_ mark: StreamMark, to cluster: String, _ records: [InstanceRecord]) {
         let isDue = memory.withLock { memory in
-            if let last = memory.marked[cluster], last.duration(to: .now) < Self.markInterval { return false }
+            if let last = memory.marked[cluster], last.elapsed < Self.markInterval { return false }
             memory.marked[cluster] = .now
             return true
         }

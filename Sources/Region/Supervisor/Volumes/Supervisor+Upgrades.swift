@@ -22,16 +22,14 @@ extension Supervisor {
     /// Returns once the cluster has its new volume. The status shows the outcome.
     ///
     /// - Parameter emit: receives progress messages
-    func upgrade(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws {
-        let id = try clusterID(command.cluster)
-        let request = try named(command.requestID)
+    func upgrade(_ id: String, to: Int, request: String, emit: (AdminReply) -> Bool) throws {
         try awaitTurn(of: request, in: id, as: .upgrading)
         defer { memory.withLock { $0.exchanging[id] = nil } }
         guard try !setup.metadata.backtracks(of: id).contains(where: { $0.id == request }) else { return }
         try checkWriteQuorum(of: id, emit: emit)
         try awaken(id)
         var cluster = try cluster(id)
-        let (from, to) = try versions(upgrading: cluster, to: command.majorVersion)
+        let from = try version(of: cluster, upgradingTo: to)
         cluster.majorVersion = from
         try checkStandsAlone(cluster, toBe: "upgraded")
         try backups.checkNoSnapshotIsRetried(of: id)
@@ -60,7 +58,7 @@ extension Supervisor {
     }
 
     /// - Throws: unless the cluster can be upgraded to that version
-    private func versions(upgrading cluster: ClusterRecord, to wanted: Int?) throws -> (from: Int, to: Int) {
+    private func version(of cluster: ClusterRecord, upgradingTo to: Int) throws -> Int {
         guard let from = try setup.installed(cluster.engine, cluster.majorVersion).majorVersion else {
             throw RegionError(
                 "\(cluster.id) runs the installed version of \(cluster.engine.title)",
@@ -72,20 +70,20 @@ extension Supervisor {
                 "\(cluster.id) is already upgrading",
                 remedy: "wait until `borealis status` says available, and check its version there")
         }
-        guard let to = wanted, to > from else {
+        guard to > from else {
             throw RegionError("\(cluster.id) already has version \(from)", remedy: "choose a newer major version")
         }
         try cluster.checkIsFilled()
         let binaries = try setup.installed(cluster.engine, to).binaries
         try checkSettings(of: cluster, suit: to)
         // The conversion would succeed, but the engine would not start.
-        let isAudited = try setup.metadata.instances().contains {
-            $0.cluster == cluster.id && $0.settings[ActivityIdentity.setting] != nil
+        let isAudited = try setup.metadata.instances(of: cluster.id).contains {
+            $0.settings[ActivityIdentity.setting] != nil
         }
         if isAudited, let missing = cluster.engine.missingAuditLibrary(binaries: binaries) {
             throw RegionError("the activity stream of \(cluster.id) needs \(missing)", remedy: "install it")
         }
-        return (from, to)
+        return from
     }
 
     /// Settings stay with a cluster when its major version changes, and the engine would not start with an unknown one.

@@ -31,7 +31,7 @@ extension Supervisor {
         while let joining = try setup.metadata.nodes().first(where: { $0.id == new && $0.state == .joining }) {
             guard joining.replaces == old else { break }
             // A node that did not answer before may turn out to be lost.
-            if !command.undo, surveyed.duration(to: .now) > .milliseconds(Self.quietMilliseconds) {
+            if !command.undo, surveyed.elapsed > .milliseconds(Self.quietMilliseconds) {
                 try regainWriteQuorum(by: try RoleConfiguration.node(command.node), emit: emit)
                 obstacle = missingQuorum(besides: old)
                 surveyed = .now
@@ -209,7 +209,7 @@ extension Supervisor {
             let seen = nodeCommands.value
             var isBusy = false
             do {
-                try noteGroups(instances(), &noted)
+                try noteGroups(askInstances(), &noted)
                 isBusy = try advanceReplacement(&noted)
                 try removeLeaving()
                 if !isBusy { try runStandInsForVacancies() }
@@ -265,20 +265,20 @@ extension Supervisor {
         guard isKnown else { return true }
         do {
             try runStandIns(replacing: nodes.replaced, by: new.id)
-            try commandLock.withLock { _ in try moveStalledCreations(to: new.id) }
+            try exclusively { try moveStalledCreations(to: new.id) }
         } catch {
             replacementTrouble.withLock { $0 = "a volume without a writer: \(error)" }
             return true
         }
         replacementTrouble.withLock { $0 = nil }
         // Query only now: a writer that had not yet learned of a cancellation would report that nothing is left to do.
-        let instances = instances()
+        let instances = askInstances()
         guard try pending(new.id, instances).isEmpty else { return true }
         // Before the replacement ends: no writer will ever report the members of a former volume.
         try noteGroups(instances, &noted)
         let isOver = try replacementLock.withLock { _ in
             // Under this lock a cluster's first instance gets its volume's nodes and its record.
-            try commandLock.withLock { _ in
+            try exclusively {
                 // The replacement may have been cancelled while the processes were being notified.
                 try pending(new.id, instances).isEmpty
                     && setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: false)
@@ -360,7 +360,7 @@ extension Supervisor {
 
     /// A short description of a replacement's progress.
     private func progress(of new: NodeRecord, replacing old: NodeID, obstacle: String?) -> String {
-        let waiting = (try? pending(new.id, instances())) ?? []
+        let waiting = (try? pending(new.id, askInstances())) ?? []
         let trouble = (obstacle ?? replacementTrouble.withLock { $0 }).map { "; \($0)" } ?? ""
         guard !waiting.isEmpty else { return "\(new.id) is replacing \(old)\(trouble)" }
         let more = waiting.count > 4 ? " and \(waiting.count - 4) more" : ""

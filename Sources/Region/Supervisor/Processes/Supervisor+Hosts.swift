@@ -75,7 +75,7 @@ extension Supervisor {
 
     /// The order of succession, with hosts that run no writer first. A single host cannot form a majority.
     private func successors() throws -> [String] {
-        guard Succession.isEnough(hosts.count - 1) else { return [] }
+        guard canHaveSuccessor else { return [] }
         let writers = Set(try setup.runnableClusters().compactMap(\.writer))
         let busy = Set(try setup.metadata.instances().filter { writers.contains($0.id) }.map(\.zone))
         return hosts.keys.sorted { (busy.contains($0) ? 1 : 0, $0) < (busy.contains($1) ? 1 : 0, $1) }
@@ -96,10 +96,12 @@ extension Supervisor {
 
     // MARK: - Other supervisors
 
+    /// Whether the hosts could elect one of them without this machine.
+    var canHaveSuccessor: Bool { Succession.isEnough(hosts.count - 1) }
+
     /// False if this supervisor reaches no majority of zones, and so may have a successor.
     var isInCharge: Bool {
-        !Succession.isEnough(hosts.count - 1)
-            || Succession.isEnough(hosts.values.count { $0.contact != nil && $0.line.isCurrent })
+        !canHaveSuccessor || Succession.isEnough(hosts.values.count { $0.contact != nil && $0.line.isCurrent })
     }
 
     /// Announces the network's addresses three times, because packets can be lost. A region on several machines goes on

@@ -59,7 +59,7 @@ extension Supervisor {
         var isGone = true
         for keeper in keepers where keeper.hostsNodes {
             do {
-                guard keeper.pid != nil, !isFrozen(keeper) else {
+                guard keeper.pid != nil, !isSilent(keeper) else {
                     throw RegionError("it is down or frozen", remedy: "will retry when it is up")
                 }
                 _ = try keeper.client.send(request, timeoutSeconds: Self.removalSeconds)

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+
+/// Clusters that the data plane has, and that the API does not know or mistakes for others.
+extension Reconciler {
+    /// Ends the deletions of clusters whose name a newer one has taken, as when the state is an older copy.
+    func forgetReplaced(_ observed: [ObservedCluster]) async throws {
+        for cluster in keeper.state.clusters.values where cluster.status == .deleting {
+            let current = observed.first { $0.id == cluster.planeID }?.incarnation
+            if let current, let meant = cluster.incarnation, current != meant { try await forget(cluster) }
+        }
+    }
+
+    /// Creates records for clusters that were created outside the API, by `borealis up`.
+    func adopt(_ observed: [ObservedCluster]) async throws {
+        let known = Set(keeper.state.clusters.values.map(\.planeID))
+        for found in observed where !known.contains(found.id) {
+            guard let offer = offers.offer(found.engine, found.majorVersion) else { continue }
+            let records = Self.records(of: found, offer, account)
+            try await keeper.update { state in
+                // Renamed resources may have these names in the API.
+                guard state.clusters[records.0.id] == nil, records.1.allSatisfy({ state.instances[$0.id] == nil })
+                else { return }
+                state.clusters[records.0.id] = records.0
+                for instance in records.1 { state.instances[instance.id] = instance }
+            }
+        }
+    }
+
+    private static func records(
+        of found: ObservedCluster, _ offer: EngineOffer, _ account: Account
+    ) -> (ClusterRecord, [InstanceRecord]) {
+        var cluster = ClusterRecord(id: found.id, planeID: found.id, offer: offer, port: found.port)
+        cluster.host = found.endpoint(.writer)?.host ?? found.host
+        cluster.readerHost = found.endpoint(.reader)?.host
+        cluster.writer = found.writerID
+        cluster.failover = found.failover.map { .init(number: $0.number, isComplete: $0.isComplete) }
+        cluster.masterUsername = found.masterUsername
+        cluster.status = .available
+        cluster.isDatabaseMade = true
+        return (cluster, found.instanceIDs.map { InstanceRecord(adopting: $0, found, cluster, offer, account) })
+    }
+}
+
+extension InstanceRecord {
+    /// An instance that was created outside the API. Its engine keeps its original settings.
+    init(
+        adopting id: String, _ found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer,
+        _ account: Account
+    ) {
+        self.init(
+            id: id, planeID: id, cluster: cluster.id, instanceClass: "db.t4g.medium", offer: offer, account: account)
+        generation = 0
+        if let running = found.instance(id) {
+            if let name = running.instanceClass, InstanceClass.named(name) != nil { instanceClass = name }
+            zone = account.zone(running.zone) ?? zone
+            promotionTier = running.promotionTier
+            host = running.host.isEmpty ? nil : running.host
+            port = running.port
+        }
+        status = found.serves(id) ? .available : .creating
+        applied = Applied(
+            settings: [:], clusterGroup: cluster.parameterGroup, instanceGroup: parameterGroup, generation: 0)
+    }
+}
