@@ -25,6 +25,8 @@ SEEDS ?= 1..2000
 MINUTES ?= 10
 ENGINE ?= postgres
 
+# Every build needs the packages that `setup` installs, and two builds cannot share the build directory.
+.NOTPARALLEL:
 .PHONY: run setup build build-tests shim test test-long test-upstream unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
 
 ## Install what is missing, build, start a region with a cluster of each engine, print a psql and a mysql line.
