@@ -41,7 +41,7 @@ extension VolumeDriver {
     /// Lists the directory, because files created by a mount's engine are in no namespace. Local names are skipped:
     /// such a file may have the inode of a volume file that was removed without the shim.
     ///
-    /// - Parameter onFailure: called if a directory cannot be listed
+    /// - Parameter onFailure: called if a directory cannot be listed, or an entry cannot be examined
     func cachedFiles(_ ring: Ring, onFailure: () -> Void = {}) -> [CachedFile] {
         var files: [CachedFile] = []
         var directories = [""]
@@ -53,7 +53,10 @@ extension VolumeDriver {
                     if configuration.localNames.contains(where: { fnmatch($0, name, 0) == 0 }) { continue }
                     let path = directory + name
                     var info = stat()
-                    guard lstat("\(root)/\(path)", &info) == 0 else { continue }
+                    guard lstat("\(root)/\(path)", &info) == 0 else {
+                        if errno != ENOENT, errno != ENOTDIR { onFailure() }
+                        continue
+                    }
                     if info.st_mode & S_IFMT == S_IFDIR {
                         directories.append(path + "/")
                     } else if info.st_mode & S_IFMT == S_IFREG, let id = ring.file(inode: UInt64(info.st_ino)) {

@@ -119,6 +119,34 @@ import VolumeDriver
         }
     }
 
+    /// - Parameter mode: of the holds' directory. With 0o400 it can be listed, but its files cannot be examined.
+    @Test(.enabled(if: geteuid() == 0), arguments: [(false, 0o700), (true, 0o700), (true, 0), (true, 0o400)])
+    func `an old log is evicted only if it is known that nothing holds it`(isHeld: Bool, mode: mode_t) throws {
+        func configure(_ settings: inout DriverConfiguration) {
+            (settings.cacheBytesMax, settings.logs, settings.logHolds) = (4096, ["log?"], ["holds/*"])
+        }
+        try VolumeCreationTests().withDriver(owner: 65534, configureDriver: configure) { driver, _ in
+            #expect(try driver.createVolume())
+            var first = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { first.unmap() }
+            first.enter(Int(BX_OP_MKDIR), offset: 0o700, body: Array("holds".utf8))
+            let paths = ["log1", "log2", "log3", "table"] + (isHeld ? ["holds/one"] : [])
+            for (id, path) in zip(UInt64(1)..., paths) { first.create(path, as: id, "x") }
+            try until { first.isDrained }
+            let attachment = try driver.reattachAfterEngineExit(keepingCache: false)
+            try #require(chmod(attachment.root + "/holds", mode) == 0)
+            let content = Data(repeating: 1, count: 1 << 20)
+            let (log, table) = (URL(filePath: attachment.root + "/log1"), URL(filePath: attachment.root + "/table"))
+            for url in [log, table] { try FileHandle(forWritingTo: url).write(contentsOf: content) }
+            let ring = try EngineRing(mapping: attachment.ringPath)
+            defer { ring.unmap() }
+            ring.count(written: 2 * content.count)
+            try until { try Data(contentsOf: table) == Data(count: content.count) }
+            // The sweep takes the files in the order of their creation.
+            #expect(try Data(contentsOf: log).allSatisfy { $0 == (isHeld ? 1 : 0) })
+        }
+    }
+
     @Test func `an unreadable block fails the driver`() throws {
         try withFiles { driver, _, ringPath in
             let ring = try EngineRing(mapping: ringPath)
