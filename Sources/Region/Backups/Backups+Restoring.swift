@@ -26,9 +26,14 @@ extension Backups {
         let found = try origin(inBackupsOf: request, end)
         // Leave out what was written while the store was down or slow. The margin covers the second that a restore to
         // a time may miss. Unless the backup was late, that time is still in the future, and is refused.
-        guard request.time == nil, let asked = request.asked,
-            let then = try? origin(inBackupsOf: RestoreRequest(source: request.source ?? "", time: asked + 2), end)
-        else { return found }
+        guard request.time == nil, let asked = request.asked else { return found }
+        let then: Origin
+        do {
+            then = try origin(inBackupsOf: RestoreRequest(source: request.source ?? "", time: asked + 2), end)
+        } catch is RegionError {
+            // Only a refusal says that there is nothing better. A store that fails is asked again.
+            return found
+        }
         if let volume = VolumeID(text: found.source.volume) { unpin(found.source.point, of: volume) }
         return then
     }
