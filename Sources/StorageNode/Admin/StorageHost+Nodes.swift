@@ -59,7 +59,11 @@ extension StorageHost {
         }
         _ = disk.perform { rmdir(path) }
         // A repeated removal must not wait for a hung disk either.
-        if disk.lacks(path) { state.withLock { $0.disks[node] = nil } }
+        if disk.lacks(path) {
+            state.withLock { $0.disks[node] = nil }
+        } else {
+            logger.warning("a removed node's directory remains: delete it if needed", metadata: ["path": "\(path)"])
+        }
         if wasHosted { logger.notice("node removed", metadata: ["node": "\(node)"]) }
     }
 
