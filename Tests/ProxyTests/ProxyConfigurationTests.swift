@@ -125,6 +125,7 @@ import Testing
         ("max_connections: 9223372036854775807", "max_connections: is 9223372036854775807"),
         ("max_connections: 0", "max_connections: is 0, but must be from 1 to 1000000"),
         ("max_connections: many", "max_connections: is not a whole number"),
+        ("max_connections: 999999999999999999:0", "max_connections: is not a whole number"),
         ("target_max_connections: 9223372036854775807", "target_max_connections: is 9223372036854775807"),
         ("max_connections_percent: 50", "target_max_connections: is missing"),
         ("max_idle_connections_percent: 50", "target_max_connections: is missing"),

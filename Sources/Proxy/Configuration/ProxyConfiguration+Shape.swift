@@ -48,7 +48,10 @@ private indirect enum Shape: Sendable {
         case .text: if node.scalar == nil { throw .init(path, "is not a string") }
         case .flag: if node.bool == nil { throw .init(path, "must be true or false") }
         case .whole(let range):
-            guard let number = node.int else { throw .init(path, "is not a whole number") }
+            // YAML 1.1 reads `1:30` in base 60, and Yams traps if that overflows.
+            guard node.string?.contains(":") != true, let number = node.int else {
+                throw .init(path, "is not a whole number")
+            }
             guard range.contains(number) else {
                 throw .init(path, "is \(number), but must be from \(range.lowerBound) to \(range.upperBound)")
             }
