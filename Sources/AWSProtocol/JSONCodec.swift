@@ -87,7 +87,7 @@ package enum JSONCodec {
         case (.timestamp, .string(let text)):
             if let moment = Timestamp(iso8601: text) ?? Timestamp(http: text) { return .timestamp(moment) }
         case (.blob, .string(let text)):
-            if let bytes = Base64Codec.decode(text) { return .blob(bytes) }
+            if let bytes = Base64.decode(text) { return .blob(bytes) }
         default: break
         }
         throw AWSError("SerializationException", "The member '\(path)' has the wrong type.")

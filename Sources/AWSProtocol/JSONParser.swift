@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// RFC 8259's JSON. Numbers stay text, so that no digit is lost.
 enum JSONValue: Sendable, Equatable {
     case null
@@ -152,7 +154,7 @@ struct JSONParser {
     }
 
     private mutating func codeUnit() throws(AWSError) -> UInt32 {
-        let digits = rest.prefix(4).compactMap(PercentEncoding.digit)
+        let digits = rest.prefix(4).compactMap(\.hexDigitValue)
         guard digits.count == 4 else { throw Self.malformed("an escape needs four hexadecimal digits") }
         rest = rest.dropFirst(4)
         return digits.reduce(0) { $0 << 4 | UInt32($1) }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// RFC 3986's percent-encoding, and forms.
 package enum PercentEncoding {
     private static let hexDigits = Array("0123456789ABCDEF".utf8)
@@ -23,8 +25,8 @@ package enum PercentEncoding {
         decoded.reserveCapacity(bytes.count)
         var rest = Array(bytes)[...]
         while let byte = rest.popFirst() {
-            if byte == UInt8(ascii: "%"), rest.count >= 2, let high = digit(rest[rest.startIndex]),
-                let low = digit(rest[rest.startIndex + 1])
+            if byte == UInt8(ascii: "%"), rest.count >= 2, let high = rest[rest.startIndex].hexDigitValue,
+                let low = rest[rest.startIndex + 1].hexDigitValue
             {
                 decoded.append(high << 4 | low)
                 rest = rest.dropFirst(2)
@@ -40,15 +42,6 @@ package enum PercentEncoding {
         Array(bytes).split(separator: UInt8(ascii: "&")).map { pair in
             let parts = pair.split(separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
             return (decode(parts[0]), parts.count > 1 ? decode(parts[1]) : [])
-        }
-    }
-
-    package static func digit(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case 48...57: byte - 48
-        case 65...70: byte - 55
-        case 97...102: byte - 87
-        default: nil
         }
     }
 

@@ -260,15 +260,13 @@ extension SignatureV4 {
             guard let signed = Timestamp(basic: date), date.hasPrefix(parts[1]), parts[1].utf8.count == 8 else {
                 throw Self.incomplete("Date must be in ISO-8601 'basic format' and match the date in Credential.")
             }
-            let hex = Array(signature.utf8)
-            let digits = hex.compactMap(PercentEncoding.digit)
-            guard hex.count == 64, digits.count == 64 else {
+            guard let bytes = [UInt8](hexadecimal: signature.utf8), bytes.count == 32 else {
                 throw Self.incomplete("Signature must be 64 hexadecimal digits.")
             }
             accessKey = parts[0]
             (self.date, region, service) = (parts[1], parts[2], parts[3])
             self.signed = signed
-            self.signature = stride(from: 0, to: 64, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
+            self.signature = bytes
             signedHeaders = headers.split(separator: ";").map(String.init)
             try checkCoverage(request)
         }

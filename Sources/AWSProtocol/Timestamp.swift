@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// A moment in UTC, to the millisecond.
 package struct Timestamp: Sendable, Hashable, Comparable, Codable {
     /// Since 1970-01-01T00:00:00Z, without leap seconds.
@@ -35,8 +37,9 @@ package struct Timestamp: Sendable, Hashable, Comparable, Codable {
         let (year, month, day) = Self.civil(day: seconds.floorDivided(by: 86400))
         let rest = seconds - seconds.floorDivided(by: 86400) * 86400
         let fraction = milliseconds - seconds * 1000
-        return "\(Self.pad(year, 4))-\(Self.pad(month))-\(Self.pad(day))T\(Self.pad(rest / 3600)):"
-            + "\(Self.pad(rest / 60 % 60)):\(Self.pad(rest % 60)).\(Self.pad(fraction, 3))Z"
+        let date = [year.zeroPadded(to: 4), month.zeroPadded(to: 2), day.zeroPadded(to: 2)]
+        let time = [rest / 3600, rest / 60 % 60, rest % 60].map { $0.zeroPadded(to: 2) }
+        return "\(date.joined(separator: "-"))T\(time.joined(separator: ":")).\(fraction.zeroPadded(to: 3))Z"
     }
 
     /// `20150830T123600Z`, the format used in signatures.
@@ -133,11 +136,6 @@ package struct Timestamp: Sendable, Hashable, Comparable, Codable {
         let month = (5 * dayOfYear + 2) / 153
         let civilMonth = month < 10 ? month + 3 : month - 9
         return (yearOfEra + era * 400 + (civilMonth <= 2 ? 1 : 0), civilMonth, dayOfYear - (153 * month + 2) / 5 + 1)
-    }
-
-    private static func pad(_ number: Int64, _ width: Int = 2) -> String {
-        let text = String(number)
-        return String(repeating: "0", count: max(0, width - text.count)) + text
     }
 }
 

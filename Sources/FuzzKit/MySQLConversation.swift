@@ -41,7 +41,7 @@ struct MySQLConversation {
             prepared = [:]
         case 9 where !isCalm: query(SQLGenerator.anything(&random).filter { $0 != "K" && $0 != "k" })
         case 10: command(.statistics) { _ in }
-        case 11: command(.fieldList) { $0.writeZeroTerminated("t") }
+        case 11: command(.fieldList) { $0.writeNullTerminatedString("t") }
         default: statement(&random)
         }
     }

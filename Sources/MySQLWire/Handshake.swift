@@ -31,7 +31,7 @@ public struct MySQLHandshake: Equatable, Sendable {
 
     public func write(to payload: inout ByteBuffer) {
         payload.writeInteger(UInt8(10))
-        payload.writeZeroTerminated(serverVersion)
+        payload.writeNullTerminatedString(serverVersion)
         payload.writeInteger(connectionID, endianness: .little)
         payload.writeBytes(challenge.prefix(8))
         payload.writeInteger(UInt8(0))
@@ -43,12 +43,12 @@ public struct MySQLHandshake: Equatable, Sendable {
         payload.writeRepeatingByte(0, count: 10)
         payload.writeBytes(challenge.dropFirst(8))
         payload.writeInteger(UInt8(0))
-        payload.writeZeroTerminated(plugin)
+        payload.writeNullTerminatedString(plugin)
     }
 
     public init(reading payload: ByteBuffer) throws(MySQLWireError) {
         var rest = payload
-        guard rest.readInteger(as: UInt8.self) == 10, let version = rest.readZeroTerminated(),
+        guard rest.readInteger(as: UInt8.self) == 10, let version = rest.readMySQLString(),
             let connectionID = rest.readInteger(endianness: .little, as: UInt32.self),
             let first = rest.readBytes(length: 8), rest.readInteger(as: UInt8.self) != nil,
             let low = rest.readInteger(endianness: .little, as: UInt16.self),
@@ -65,7 +65,7 @@ public struct MySQLHandshake: Equatable, Sendable {
         challenge = first + second.prefix(12)
         self.collation = collation
         self.status = MySQLStatus(rawValue: status)
-        plugin = rest.readZeroTerminated() ?? String(buffer: rest)
+        plugin = rest.readMySQLString() ?? String(buffer: rest)
     }
 }
 
@@ -113,15 +113,15 @@ public struct MySQLHandshakeResponse: Equatable, Sendable {
 
     public func write(to payload: inout ByteBuffer) {
         writeTLSRequest(to: &payload)
-        payload.writeZeroTerminated(user)
+        payload.writeNullTerminatedString(user)
         if capabilities.contains(.lengthEncodedAuthentication) {
             payload.writeLengthEncoded(UInt64(authentication.count))
         } else {
             payload.writeInteger(UInt8(truncatingIfNeeded: authentication.count))
         }
         payload.writeBytes(authentication)
-        if let database, capabilities.contains(.connectWithDatabase) { payload.writeZeroTerminated(database) }
-        if let plugin, capabilities.contains(.pluginAuthentication) { payload.writeZeroTerminated(plugin) }
+        if let database, capabilities.contains(.connectWithDatabase) { payload.writeNullTerminatedString(database) }
+        if let plugin, capabilities.contains(.pluginAuthentication) { payload.writeNullTerminatedString(plugin) }
         guard capabilities.contains(.connectAttributes) else { return }
         var pairs = ByteBuffer()
         for (name, value) in attributes.sorted(by: { $0.key < $1.key }) {
@@ -137,7 +137,7 @@ public struct MySQLHandshakeResponse: Equatable, Sendable {
         guard let flags = rest.readInteger(endianness: .little, as: UInt32.self),
             let maximum = rest.readInteger(endianness: .little, as: UInt32.self),
             let collation = rest.readInteger(as: UInt8.self), rest.readBytes(length: 23) != nil,
-            let user = rest.readZeroTerminated()
+            let user = rest.readMySQLString()
         else { throw .malformed }
         capabilities = MySQLCapabilities(rawValue: flags)
         guard capabilities.contains(.protocol41) else { throw .authentication("the client's protocol is too old") }
@@ -153,9 +153,9 @@ public struct MySQLHandshakeResponse: Equatable, Sendable {
             }
             authentication = bytes
         }
-        database = capabilities.contains(.connectWithDatabase) ? rest.readZeroTerminated() : nil
+        database = capabilities.contains(.connectWithDatabase) ? rest.readMySQLString() : nil
         if database?.isEmpty == true { database = nil }
-        plugin = capabilities.contains(.pluginAuthentication) ? rest.readZeroTerminated() : nil
+        plugin = capabilities.contains(.pluginAuthentication) ? rest.readMySQLString() : nil
         attributes = [:]
         guard capabilities.contains(.connectAttributes), var pairs = rest.readLengthEncodedBytes() else { return }
         while let name = pairs.readLengthEncodedString(), let value = pairs.readLengthEncodedString() {
@@ -170,14 +170,14 @@ extension MySQLHandshakeResponse {
     public init?(changeUser payload: ByteBuffer, capabilities: MySQLCapabilities) {
         var rest = payload
         guard rest.readInteger(as: UInt8.self) == MySQLCommand.changeUser.rawValue,
-            let user = rest.readZeroTerminated(), let length = rest.readInteger(as: UInt8.self),
-            let answer = rest.readBytes(length: Int(length)), let database = rest.readZeroTerminated()
+            let user = rest.readMySQLString(), let length = rest.readInteger(as: UInt8.self),
+            let answer = rest.readBytes(length: Int(length)), let database = rest.readMySQLString()
         else { return nil }
         // A login has only one byte for it. MariaDB's NO PAD collations are 1024 above their counterparts, and MySQL's
         // larger ids all belong to utf8mb4, as does the default.
         let id = rest.readInteger(endianness: .little, as: UInt16.self) ?? 45
         let collation = UInt8(exactly: id & ~1024) ?? 45
-        let plugin = rest.readZeroTerminated()
+        let plugin = rest.readMySQLString()
         self.init(
             capabilities: capabilities, collation: collation, user: user,
             authentication: answer, database: database.isEmpty ? nil : database, plugin: plugin)

@@ -162,15 +162,5 @@ extension ByteBuffer {
     }
 
     /// A string that ends with a zero byte.
-    public mutating func readZeroTerminated() -> String? {
-        guard let zero = readableBytesView.firstIndex(of: 0) else { return nil }
-        let text = readString(length: zero - readerIndex)?.boundingMarks
-        moveReaderIndex(forwardBy: 1)
-        return text
-    }
-
-    public mutating func writeZeroTerminated(_ text: String) {
-        writeString(text)
-        writeInteger(UInt8(0))
-    }
+    public mutating func readMySQLString() -> String? { readNullTerminatedString()?.boundingMarks }
 }

@@ -83,7 +83,7 @@ public struct MySQLAuthSwitch: Equatable, Sendable {
 
     public init(reading payload: ByteBuffer) throws(MySQLWireError) {
         var rest = payload
-        guard rest.readInteger(as: UInt8.self) == 0xfe, let plugin = rest.readZeroTerminated() else { throw .malformed }
+        guard rest.readInteger(as: UInt8.self) == 0xfe, let plugin = rest.readMySQLString() else { throw .malformed }
         self.plugin = plugin
         var bytes = Array(rest.readableBytesView)
         // A 20-byte challenge is zero-terminated. In a 32-byte challenge, a final zero is part of the random data.
@@ -93,7 +93,7 @@ public struct MySQLAuthSwitch: Equatable, Sendable {
 
     public func write(to payload: inout ByteBuffer) {
         payload.writeInteger(UInt8(0xfe))
-        payload.writeZeroTerminated(plugin)
+        payload.writeNullTerminatedString(plugin)
         payload.writeBytes(challenge)
         payload.writeInteger(UInt8(0))
     }

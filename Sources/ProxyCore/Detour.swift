@@ -42,7 +42,7 @@ struct Detour {
 
     /// Queues bytes that the client sends during the detour.
     mutating func append(_ bytes: ByteBuffer) {
-        if rest == nil { rest = bytes } else { rest!.writeImmutableBuffer(bytes) }
+        rest.enqueue(bytes)
     }
 
     /// Buffers the reader's response. Anything left in `out` afterwards goes to the client.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 package import MySQLWire
 package import NIOCore
 
@@ -89,7 +90,8 @@ package enum MySQLValue {
 
     private static func date(_ row: inout ByteBuffer, _ column: MySQLColumn) -> SQLValue? {
         guard let parts = fields(&row) else { return nil }
-        let date = "\(padded(parts[0] | parts[1] << 8, 4))-\(padded(parts[2]))-\(padded(parts[3]))"
+        let year = parts[0] | parts[1] << 8
+        let date = "\(year.zeroPadded(to: 4))-\(parts[2].zeroPadded(to: 2))-\(parts[3].zeroPadded(to: 2))"
         guard column.type != 10 else { return .text(date) }
         return .text("\(date) \(clock(parts[4], parts[5...], column))")
     }
@@ -105,12 +107,7 @@ package enum MySQLValue {
         let rest = Array(rest)
         let microseconds = rest[2...5].reversed().reduce(0) { $0 << 8 | $1 }
         let digits = column.decimals <= 6 ? column.decimals : microseconds == 0 ? 0 : 6
-        let fraction = digits == 0 ? "" : ".\(padded(microseconds, 6).prefix(digits))"
-        return "\(padded(hours)):\(padded(rest[0])):\(padded(rest[1]))\(fraction)"
-    }
-
-    private static func padded(_ number: Int, _ width: Int = 2) -> String {
-        let digits = "\(number)"
-        return String(repeating: "0", count: max(0, width - digits.count)) + digits
+        let fraction = digits == 0 ? "" : ".\(microseconds.zeroPadded(to: 6).prefix(digits))"
+        return [hours, rest[0], rest[1]].map { $0.zeroPadded(to: 2) }.joined(separator: ":") + fraction
     }
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 internal import NIOCore
 internal import PostgresWire
 internal import ProxyCore

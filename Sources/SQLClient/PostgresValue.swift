@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Decodes PostgreSQL's text values by type OID (pg_type.dat).
 package enum PostgresValue {
     /// Types that AWS's Data API refuses to return, with its names for them.
@@ -39,19 +41,10 @@ package enum PostgresValue {
 
     /// Decodes the hex format, `\x00ff`. A transaction that changes `bytea_output` gets another format.
     private static func bytes(_ text: String) throws -> [UInt8] {
-        let digits = text.utf8.dropFirst(2).compactMap(digit)
-        guard text.hasPrefix("\\x"), digits.count == text.utf8.count - 2, digits.count % 2 == 0 else {
+        guard text.hasPrefix("\\x"), let bytes = [UInt8](hexadecimal: text.utf8.dropFirst(2)) else {
             throw SQLFailure.unsupported("a BYTEA that is not hexadecimal: set bytea_output to hex")
         }
-        return stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
-    }
-
-    private static func digit(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-        case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-        default: nil
-        }
+        return bytes
     }
 
     /// The elements of `{1,NULL,"a b"}`: <https://www.postgresql.org/docs/current/arrays.html#ARRAYS-IO>.

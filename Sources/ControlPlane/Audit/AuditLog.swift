@@ -24,10 +24,7 @@ package struct AuditFile: Comparable, Sendable {
         self.init(day: String(match.1), number: number)
     }
 
-    var name: String {
-        let digits = "\(number)"
-        return "\(day).\(String(repeating: "0", count: max(0, 3 - digits.count)))\(digits).jsonl"
-    }
+    var name: String { "\(day).\(number.zeroPadded(to: 3)).jsonl" }
 
     package static func < (one: AuditFile, other: AuditFile) -> Bool {
         (one.day, one.number) < (other.day, other.number)

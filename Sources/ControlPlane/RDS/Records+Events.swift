@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import AWSProtocol
+internal import ClientText
 
 package struct EventRecord: StateRecord {
     package static let kind = "event"
@@ -21,10 +22,7 @@ extension EventRecord {
     /// The lowest possible identifier for an event at `moment`.
     static func id(at moment: Timestamp) -> String { id(number: moment.milliseconds * 1000) }
 
-    static func id(number: Int64) -> String {
-        let digits = String(number)
-        return String(repeating: "0", count: max(0, 20 - digits.count)) + digits
-    }
+    static func id(number: Int64) -> String { number.zeroPadded(to: 20) }
 }
 
 package struct EventSubscriptionRecord: StateRecord {

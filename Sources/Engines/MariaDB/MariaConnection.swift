@@ -34,10 +34,7 @@ final class MariaConnection {
     }
 
     private func send(_ write: (inout ByteBuffer) -> Void) -> Bool {
-        var (payload, packets) = (ByteBuffer(), ByteBuffer())
-        write(&payload)
-        sequence = MySQLPacket.write(payload, sequence: sequence, to: &packets)
-        return stream.write(packets)
+        stream.write(MySQLPacket.make(sequence: &sequence, write))
     }
 
     func send(_ command: MySQLCommand, _ text: String = "") -> Bool {

@@ -155,7 +155,7 @@ class ClientConnection: RelayEnd {
         switch stage {
         case .open: take(bytes)
         case .silent, .loggingIn, .busy:
-            if buffer == nil { buffer = bytes } else { buffer!.writeImmutableBuffer(bytes) }
+            buffer.enqueue(bytes)
             if buffer!.readableBytes > ClientConnection.longestLogin { close() }
         case .admin(let console):
             lastActive = Uptime.now()

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Logging
 import NIOCore
 import NIOPosix

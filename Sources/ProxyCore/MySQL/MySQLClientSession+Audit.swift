@@ -134,13 +134,7 @@ extension MySQLClientSession {
 
 extension MySQLText {
     static func unhex(_ text: String) -> String? {
-        var bytes: [UInt8] = []
-        var rest = Substring(text)
-        while let high = rest.popFirst()?.hexDigitValue {
-            guard let low = rest.popFirst()?.hexDigitValue else { return nil }
-            bytes.append(UInt8(high << 4 | low))
-        }
-        return String(decoding: bytes, as: UTF8.self).boundingMarks
+        [UInt8](hexadecimal: text.utf8).map { String(decoding: $0, as: UTF8.self).boundingMarks }
     }
 
     /// An expression that reproduces the variable's value and type; nil if that cannot be guaranteed.

@@ -203,15 +203,7 @@ public final class MySQLClientSession {
     var hasPassingState: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty }
 
     public func append(_ bytes: ByteBuffer) {
-        if detour != nil {
-            detour?.append(bytes)
-        } else if pending == nil {
-            pending = bytes
-        } else {
-            // The buffer may never drain completely.
-            if pending!.readerIndex > pending!.readableBytes { pending!.discardReadBytes() }
-            pending!.writeImmutableBuffer(bytes)
-        }
+        if detour != nil { detour?.append(bytes) } else { pending.enqueue(bytes) }
     }
 
     /// How the server will read the client's next text.

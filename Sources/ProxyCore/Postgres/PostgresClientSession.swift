@@ -201,15 +201,7 @@ public final class PostgresClientSession {
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
 
     public func append(_ bytes: ByteBuffer) {
-        if detour != nil {
-            detour?.append(bytes)
-        } else if pending == nil {
-            pending = bytes
-        } else {
-            // The buffer may never drain completely.
-            if pending!.readerIndex > pending!.readableBytes { pending!.discardReadBytes() }
-            pending!.writeImmutableBuffer(bytes)
-        }
+        if detour != nil { detour?.append(bytes) } else { pending.enqueue(bytes) }
     }
 
     // MARK: Linking
