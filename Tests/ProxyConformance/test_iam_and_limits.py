@@ -8,6 +8,7 @@ import pymysql
 import pytest
 
 from conftest import Cluster
+from proxied import until
 
 KEY, SECRET = "AKIDTEST", "an/access+key"
 
@@ -128,17 +129,44 @@ def test_the_salt_does_not_show_whether_a_user_exists(cluster, user):
     assert one == salt() and len(one) == 16 and one[:4] != one[4:8]
 
 
+@pytest.mark.parametrize("method", ["POSTGRES_MD5", "CLEARTEXT"])
+def test_an_unknown_user_is_asked_like_the_first_known_one(cluster, method):
+    def request(user):
+        with socket.create_connection(("127.0.0.1", cluster.port), timeout=30) as client:
+            startup = b"\0\3\0\0user\0" + user + b"\0\0"
+            client.sendall(struct.pack("!i", len(startup) + 4) + startup)
+            return client.recv(9, socket.MSG_WAITALL)
+    text = cluster.config.read_text()
+    try:
+        cluster.reconfigure(text.replace("    users:\n", f"    users:\n      - {{name: first, password: x, method: {method}}}\n"))
+        assert request(b"nobody") == request(b"first") != request(b"app")
+        with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
+            cluster.connect(user="nobody", password="x")
+    finally:
+        cluster.reconfigure(text)
+
+
+def begin_mysql_login(maria, user, digest, plugin):
+    """Returns the response to a client's first packet, and disconnects."""
+    with socket.create_connection(("127.0.0.1", maria.port), timeout=30) as client, client.makefile("rb") as answers:
+        def answer():
+            return answers.read(int.from_bytes(answers.read(4)[:3], "little"))
+        answer()
+        # PROTOCOL_41, SECURE_CONNECTION and PLUGIN_AUTH.
+        login = struct.pack("<IIB23x", 0x88200, 1 << 24, 45) + user + bytes([0, len(digest)]) + digest + plugin + b"\0"
+        client.sendall(len(login).to_bytes(3, "little") + b"\1" + login)
+        return answer()
+
+
 @pytest.mark.parametrize("plugin", [b"mysql_native_password", b"caching_sha2_password", b"client_ed25519"])
 def test_a_mysql_login_does_not_show_whether_a_user_exists(maria, plugin):
-    def request(user):
-        """The start of the response to a login without a password."""
-        with socket.create_connection(("127.0.0.1", maria.port), timeout=30) as client, client.makefile("rb") as answers:
-            def answer():
-                return answers.read(int.from_bytes(answers.read(4)[:3], "little"))
-            answer()
-            # PROTOCOL_41, SECURE_CONNECTION and PLUGIN_AUTH.
-            login = struct.pack("<IIB23x", 0x88200, 1 << 24, 45) + user + b"\0\0" + plugin + b"\0"
-            client.sendall(len(login).to_bytes(3, "little") + b"\1" + login)
-            return answer().split(b"\0")[0]
-    known = request(b"app")
-    assert known.startswith(b"\xfe") and request(b"nobody") == known
+    known, unknown = (begin_mysql_login(maria, user, b"", plugin).split(b"\0")[0] for user in (b"app", b"nobody"))
+    assert known.startswith(b"\xfe") and unknown == known
+
+
+def test_a_wrong_digest_counts_as_a_failed_login_even_if_the_client_leaves(maria):
+    def failures():
+        return maria.metric("ClientConnectionsSetupFailedAuth", EndpointName="rw")
+    before = failures()
+    assert begin_mysql_login(maria, b"app", b"x" * 32, b"caching_sha2_password") == b"\1\4"
+    assert until(lambda: failures() == before + 1, 10)

@@ -24,7 +24,8 @@ package struct FileAuthenticator: Sendable {
     private let iam: ProxyConfiguration.IAM
     private let iamUsers: Set<String>
     private let decoyKey = (0..<16).map { _ in UInt8.random(in: 0...255) }
-    /// For an unknown MySQL user. An immediate refusal would show that the name is not configured.
+    /// For unknown users. Any other exchange than a known user's would show that the name is not configured.
+    private let postgresDecoy: AuthenticationMethod
     private let mysqlDecoy: MySQLAuthenticationMethod
 
     package init(users: [ProxyConfiguration.User], iam: ProxyConfiguration.IAM) {
@@ -55,6 +56,8 @@ package struct FileAuthenticator: Sendable {
                     user: user.backendUser ?? user.name, password: user.backendPassword ?? user.password),
                 password: user.password, mysql: Self.mysqlMethod(user))
         }
+        postgresDecoy =
+            users.compactMap { [entries] in entries[$0.name].flatMap { Self.decoy(like: $0.method) } }.first ?? .refuse
         allCredentials = entries.sorted { $0.key < $1.key }.map(\.value.credentials)
         byBackendUser = Dictionary(grouping: allCredentials, by: \.user)
     }
@@ -62,7 +65,7 @@ package struct FileAuthenticator: Sendable {
     package func method(user: String, tls: Bool) -> AuthenticationMethod {
         if iamUsers.contains(user) { return tls ? .cleartext(check: tokenCheck(user)) : .needsTLS }
         if let known = entries[user] { return known.method }
-        guard hasOnlyIAM else { return .refuse }
+        guard hasOnlyIAM else { return postgresDecoy }
         return tls ? .cleartext { _ in false } : .needsTLS
     }
 
@@ -94,6 +97,15 @@ package struct FileAuthenticator: Sendable {
     }
 
     /// The same exchange as `method`, for a password that nobody knows.
+    private static func decoy(like method: AuthenticationMethod) -> AuthenticationMethod? {
+        switch method {
+        case .scram: return .refuse
+        case .md5: return .md5(stored: Nonce.text())
+        case .cleartext: return .cleartext { _ in false }
+        case .trust, .needsTLS, .refuse: return nil
+        }
+    }
+
     private static func decoy(like method: MySQLAuthenticationMethod) -> MySQLAuthenticationMethod? {
         switch method {
         case .password(_, let plugin): return .password(Secret(Nonce.text()), plugin: plugin)
@@ -118,13 +130,7 @@ package struct FileAuthenticator: Sendable {
 
     /// Parses the result of SELECT PASSWORD('...').
     static func nativeDigest(_ text: String) -> [UInt8]? {
-        text.utf8.count == 41 && text.hasPrefix("*") ? bytes(hex: text.dropFirst()) : nil
-    }
-
-    private static func bytes(hex: Substring) -> [UInt8]? {
-        let digits = hex.compactMap(\.hexDigitValue)
-        guard digits.count == hex.count, digits.count % 2 == 0 else { return nil }
-        return stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
+        text.utf8.count == 41 && text.hasPrefix("*") ? [UInt8](hexadecimal: text.utf8.dropFirst()) : nil
     }
 
     /// Nil when the proxy has no credentials for this user.

@@ -89,6 +89,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     override func statementLogChanged() { session?.onStatement = statementLog() }
 
     override func leave() {
+        if login?.hasSentWrongDigest == true { endpoint.metrics.clientConnectionsSetupFailedAuth += 1 }
         guard let pool else { return }
         pool.clients -= 1
         if isWaiting { lender?.cancelRequest(self) }
@@ -161,10 +162,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     /// Sends an error in place of the expected response and closes the connection.
     private func reject(_ error: MySQLServerError, sequence: UInt8?) {
         var bytes = ByteBuffer()
-        if let sequence {
-            var payload = ByteBuffer()
-            error.write(to: &payload)
-            MySQLPacket.write(payload, sequence: sequence, to: &bytes)
+        if var sequence {
+            bytes = MySQLPacket.make(sequence: &sequence) { error.write(to: &$0) }
         } else if let refusal = login?.refusal(error) {
             bytes = refusal
         }

@@ -107,6 +107,14 @@ public struct MySQLClientLogin {
 
     public mutating func encrypted() { isEncrypted = true }
 
+    /// Whether the client is being asked for its password because its digest was wrong. That already tells it so.
+    public var hasSentWrongDigest: Bool {
+        switch (method, state) {
+        case (.password, .fullPassword), (.password, .encryptedPassword): true
+        default: false
+        }
+    }
+
     /// The packet that confirms the login.
     public mutating func ok(status: MySQLStatus) -> ByteBuffer { packet { MySQLOK(status: status).write(to: &$0) } }
 
