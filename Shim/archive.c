@@ -20,9 +20,11 @@ static int fetch_file(const char *path) {
 // Among the files that match `pattern`, fetches those whose name occurs in the command, and their successors.
 static int fetch_log_files(const char *pattern, const char *command) {
     glob_t logs;
+    errno = 0;
     const int outcome = glob(pattern, GLOB_ERR, NULL, &logs);
-    if (outcome != 0) return outcome == GLOB_NOMATCH || errno == ENOENT ? 0 : -1;
-    int status = 0;
+    // Even with GLOB_ERR, an error of readdir only ends the list.
+    int status = errno == EIO || errno == ENOMEM ? -1 : 0;
+    if (outcome != 0) return outcome == GLOB_NOMATCH || errno == ENOENT ? status : -1;
     for (size_t i = 0, end = 0; i < logs.gl_pathc && status == 0; i++) {
         if (strstr(command, basename(logs.gl_pathv[i]))) end = i + 1 + FILES_AHEAD;
         // A checkpoint may have removed the file since.

@@ -274,9 +274,10 @@ int ioctl(int fd, unsigned long request, ...) {
 // A child that shared the table would change it for its parent too, by closing descriptors before exec.
 pid_t vfork(void) { return fork(); }
 
-void bx_classify_inherited(void) {
+int bx_classify_inherited(void) {
     int dir = bx_real.open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    if (dir < 0) return;
+    if (dir < 0) return -1;
+    int status = 0;
     char buffer[2048];
     ssize_t n;
     while ((n = syscall(SYS_getdents64, dir, buffer, sizeof buffer)) > 0) {
@@ -286,8 +287,9 @@ void bx_classify_inherited(void) {
             if (one->d_name[0] < '0' || one->d_name[0] > '9') continue;
             int fd = 0;
             for (const char *c = one->d_name; *c; c++) fd = fd * 10 + (*c - '0');
-            if (fd != dir) bx_track_if_in_volume(fd);
+            if (fd != dir && bx_track_if_in_volume(fd) != 0) status = -1;
         }
     }
     bx_real.close(dir);
+    return n < 0 ? -1 : status;
 }

@@ -28,39 +28,32 @@ static uint64_t total_of(const struct iovec *parts, int count) {
     return total;
 }
 
-static bool fails_at(int fd, off_t offset) { return bx_real.pread(fd, &(char){0}, 1, offset) < 0 && errno == EIO; }
-
-// Passes on `n`, the result of a real read. If a bad block has stopped it, the driver is told to replace the cache.
-// A read that meets one in its middle comes back short, which must not pass for the end of the file.
-static ssize_t checked(int fd, struct bx_fd *file, off_t offset, uint64_t length, ssize_t n) {
-    if (BX_LIKELY((uint64_t)n == length)) return n;
-    const off_t end = n < 0 ? offset : offset + n;
-    if (n < 0 ? errno != EIO : n == 0 || end % 512 != 0) return n;
-    const int saved = errno;
-    // A single error is not worth a restart.
-    if (!fails_at(fd, end) || !fails_at(fd, end)) {
+// A real read. One that meets an error in its middle comes back short, which must not pass for the end of the file, so
+// the next byte is tried. If a bad block is the cause, the driver is told to replace the cache.
+static ssize_t checked_read(int fd, struct bx_fd *file, const struct iovec *parts, int count, off_t offset, int flags) {
+    for (bool is_retry = false;; is_retry = true) {
+        const ssize_t n = count == 1 && flags == 0 ? bx_real.pread(fd, parts->iov_base, parts->iov_len, offset)
+                                                   : bx_real.preadv2(fd, parts, count, offset, flags);
+        if (BX_LIKELY((uint64_t)n == total_of(parts, count))) return n;
+        const off_t end = n < 0 ? offset : offset + n;
+        if (n < 0 ? errno != EIO : n == 0 || end % 512 != 0) return n;
+        const int saved = errno;
+        ssize_t next = bx_real.pread(fd, &(char){0}, 1, end);
+        // A single error is not worth a restart.
+        if (next < 0) next = bx_real.pread(fd, &(char){0}, 1, end);
+        if (next < 0 && errno == EIO && !bx_is_removed(file)) bx_store(&bx.ring->unreadable, 1);
+        if (next < 0 && (errno == EIO || errno == ENOMEM)) return -1;
         errno = saved;
-        return n;
+        // A file that keeps growing gives short reads too.
+        if (n < 0 || next <= 0 || is_retry) return n;
     }
-    if (!bx_is_removed(file)) bx_store(&bx.ring->unreadable, 1);
-    return -1;
-}
-
-static ssize_t pread_file(int fd, struct bx_fd *file, void *to, size_t length, off_t offset) {
-    ssize_t n;
-    if (offset < 0) return bx_real.pread(fd, to, length, offset);
-    BX_GUARDED_READ(fd, file, offset, length, n,
-                    checked(fd, file, offset, length, bx_real.pread(fd, to, length, offset)));
-    if (BX_UNLIKELY(n < 0)) bx_check_failed_read(fd);
-    return n;
 }
 
 static ssize_t preadv_file(int fd, struct bx_fd *file, const struct iovec *parts, int count, off_t offset, int flags) {
     ssize_t n;
     if (offset < 0 || count <= 0 || count > 1024) return bx_real.preadv2(fd, parts, count, offset, flags);
     const uint64_t length = total_of(parts, count);
-    BX_GUARDED_READ(fd, file, offset, length, n,
-                    checked(fd, file, offset, length, bx_real.preadv2(fd, parts, count, offset, flags)));
+    BX_GUARDED_READ(fd, file, offset, length, n, checked_read(fd, file, parts, count, offset, flags));
     if (BX_UNLIKELY(n < 0)) bx_check_failed_read(fd);
     return n;
 }
@@ -83,7 +76,8 @@ ssize_t bx_read_plain(int fd, void *to, size_t length) {
 
 ssize_t bx_pread_plain(int fd, void *to, size_t length, off_t offset) {
     struct bx_fd *file = bx_file_at(fd);
-    return BX_LIKELY(!file) ? bx_real.pread(fd, to, length, offset) : pread_file(fd, file, to, length, offset);
+    if (BX_LIKELY(!file) || offset < 0) return bx_real.pread(fd, to, length, offset);
+    return preadv_file(fd, file, &(struct iovec){to, length}, 1, offset, 0);
 }
 
 ssize_t read(int fd, void *to, size_t length) { return bx_read_plain(fd, to, length); }

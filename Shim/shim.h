@@ -183,7 +183,7 @@ int bx_track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t id, 
 bool bx_is_in_volume(int fd);
 // Tracks a descriptor of unknown origin if it is a file or directory of the volume. Nonzero if it cannot be tracked.
 int bx_track_if_in_volume(int fd);
-void bx_classify_inherited(void);
+int bx_classify_inherited(void);
 // Stops tracking a descriptor that is being closed or reused.
 void bx_forget_descriptor(int fd);
 // Routes stdin, stdout or stderr through the shim (stream.c).

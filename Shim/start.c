@@ -119,7 +119,7 @@ void bx_start(void) {
         refresh_ids();
         pthread_atfork(NULL, NULL, refresh_ids);
         bx_note_directory_change();
-        bx_classify_inherited();
+        if (bx_classify_inherited() != 0) refuse("cannot examine the inherited descriptors", "/proc/self/fd");
         bx.active = true;
     }
     errno = saved;

@@ -173,6 +173,21 @@ on_holes() { # options ... -- command ...
     (cd "$work/$place" && mirror nobody "$place" --attach holes --mirror "$work/calls.mirror" --local '*.tmp' "$@")
 }
 
+test_glitches() { # a call of the shim's own that fails once is not taken for an answer
+    fresh nobody calls
+    rm -rf "$work/calls.mirror"
+    (cd "$work/calls" && mirror nobody calls --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || return 1
+    glitch() { # injection path command ...
+        on_holes -- strace -qq -o /dev/null -P "$2" --inject="$1:when=1" "${@:3}"
+    }
+    # The kernel returns what precedes a page that it cannot read.
+    glitch pread64,preadv2:retval=4096 "$work/mapped/mapped" dd if=mapped of=page.tmp bs=8192 count=1 &&
+        cmp -n 8192 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" || return 1
+    glitch getdents64:error=EIO "$work/mapped" env 'BOREALIS_ARCHIVED=map*' awk 'BEGIN { system(": mapped") }' 2>&1 |
+        grep 'cannot fetch the log files' || return 1
+    glitch openat:error=ENFILE /proc/self/fd true 2>&1 | grep 'cannot examine the inherited descriptors'
+}
+
 test_ext4() ( # where a write that does not complete can leave zeros in a hole
     fresh nobody calls disk
     mkfs.ext4 -q -b 4096 "$work/disk.img" 16M && mount -o loop "$work/disk.img" "$work/disk" ||
@@ -279,7 +294,8 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted refused complaint"
+    tests="unit symbols imports calls linked sandboxed watch requests mapped glitches ext4 namesake interrupted refused"
+    tests+=" complaint"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else
