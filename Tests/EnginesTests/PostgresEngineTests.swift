@@ -14,6 +14,11 @@ import Testing
         echo 'max_locks_per_xact setting:           64'
         """
 
+    private func install(_ text: String, as path: String) throws {
+        try text.write(toFile: path, atomically: true, encoding: .utf8)
+        try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: path)
+    }
+
     /// A server's command line, given the state in which the previous server ended.
     private func commandLine(_ state: String, files: [String] = [], asked: String = "0") throws -> String {
         try start(state, files: files, asked: asked).line
@@ -39,10 +44,7 @@ import Testing
             esac
             """,
         ]
-        for (name, text) in programs {
-            try text.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)
-            try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: "\(path)/\(name)")
-        }
+        for (name, text) in programs { try install(text, as: "\(path)/\(name)") }
         var settings = EngineSettings(
             engine: .postgres, binaries: path, account: nil, directory: path, host: "127.0.0.1", port: 5432,
             superuser: "postgres", password: "secret",
@@ -104,8 +106,8 @@ import Testing
             try FileManager.default.createDirectory(
                 atPath: "\(path)/pgdata/\(name)", withIntermediateDirectories: true)
         }
-        try "#!/bin/sh\necho \"$@\"\ncat\n".write(toFile: "\(path)/postgres", atomically: true, encoding: .utf8)
-        try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: "\(path)/postgres")
+        try install("#!/bin/sh\necho \"$@\"\ncat\n", as: "\(path)/postgres")
+        try install(Self.control, as: "\(path)/pg_controldata")
         let engine = PostgresEngine(
             EngineSettings(
                 engine: .postgres, binaries: path, account: nil, directory: path, host: "127.0.0.1", port: 5432,
@@ -116,6 +118,30 @@ import Testing
         #expect(told.contains("--single -c exit_on_error=on -c synchronous_commit=local -D \(path)/pgdata "))
         #expect(told.contains("rolname = ''o''''hara''") && told.contains("ALTER ROLE \"o''hara\" SUPERUSER"))
         #expect(try FileManager.default.contentsOfDirectory(atPath: "\(path)/pgdata/pg_replslot") == [])
+    }
+
+    /// Without the program's result, a copy could lose commits or libraries, or write to its source's archive.
+    @Test(arguments: [nil, "pg_controldata", "postgres", "cp", "mv"])
+    func `a copy does not start if a step of the script fails`(failing: String?) throws {
+        let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try FileManager.default.createDirectory(atPath: "\(path)/pgdata/pg_twophase", withIntermediateDirectories: true)
+        let altered = "\(path)/pgdata/postgresql.auto.conf"
+        try "port = 1\narchive_mode = off\n".write(toFile: altered, atomically: true, encoding: .utf8)
+        try install(Self.control, as: "\(path)/pg_controldata")
+        if let failing { try install("#!/bin/sh\nexit 1", as: "\(path)/\(failing)") }
+        let answer = "case $* in *' -C '*) exit \(failing == "postgres" ? 1 : 0) ;; esac"
+        try install("#!/bin/sh\n\(answer)\n: >\(path)/started", as: "\(path)/postgres")
+        let engine = PostgresEngine(
+            EngineSettings(
+                engine: .postgres, binaries: path, account: nil, directory: path, host: "127.0.0.1", port: 5432,
+                superuser: "postgres", password: "secret",
+                overrides: [ActivityIdentity.setting: "cluster-C/db-I", "borealis.reset_alter_system": "on"]))
+        let mount = EngineMount(root: path, environment: [:])
+        // Only a server that accepts clients asks for its libraries.
+        _ = try ChildProcess.spawn(failing == "postgres" ? engine.launch(mount) : engine.adoption(mount)).wait()
+        #expect(FileManager.default.fileExists(atPath: "\(path)/started") == (failing == nil))
+        #expect(try String(contentsOfFile: altered, encoding: .utf8).hasSuffix("archive_mode = off\n"))
     }
 
     @Test func `a reader verifies its writer's certificate if the writer has TLS`() throws {

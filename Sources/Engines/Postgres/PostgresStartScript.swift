@@ -51,10 +51,10 @@ enum PostgresStartScript {
         """
 
     /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
-    /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
-    /// therefore starts if pg_control cannot be read. Any other server reports that itself.
+    /// would believe that, and serve newer pages under older snapshots. A reader therefore does not start if
+    /// pg_control cannot be read, nor does a server that needs it in `chooseRecovery`. Others report that themselves.
     private static let readControlFile = """
-        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ "$5" != global ]; } || exit
+        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ "$5" = ordinary ]; } || exit
         postgres=$1/postgres limits=$2 statements=$3 reset=$4 standing=$5 altered=$0/postgresql.auto.conf
         shift 5
         [ ! -s "$0/standby.signal" ] ||
@@ -78,8 +78,8 @@ enum PostgresStartScript {
     private static let resetSettings = """
         kept="^archive_mode = '?off'?$"
         if [ -n "$reset" ] && grep -Evqs "$kept" "$altered"; then
-            mv "$altered" "$altered.old"
-            ! grep -Eq "$kept" "$altered.old" || echo 'archive_mode = off' >"$altered"
+            { grep -E "$kept" "$altered" || [ $? = 1 ]; } >"$altered.new" &&
+                cp "$altered" "$altered.old" && mv "$altered.new" "$altered" || exit
         fi
         """
 
@@ -146,7 +146,8 @@ enum PostgresStartScript {
     /// Adds pgaudit to the configured libraries. The list is rewritten, because after a syntax error, such as a comma
     /// at its end, the server starts without any library.
     private static let loadAuditing = """
-        libraries=$("$postgres" "$@" -C shared_preload_libraries | tr '",' '\\n\\n' |
+        libraries=$("$postgres" "$@" -C shared_preload_libraries) || exit
+        libraries=$(printf '%s\\n' "$libraries" | tr '",' '\\n\\n' |
             sed -E 's/^[[:space:]]+|[[:space:]]+$//g; /^$/d' | tr '\\n' ,)
         set -- "$@" -c "shared_preload_libraries=${libraries}pgaudit"
         """
