@@ -44,6 +44,11 @@ import Testing
             try await unaware.perform("CreateDBInstance", ServiceFixture.instance("i", "d"))
         }
         #expect(instance?.code == "DBInstanceAlreadyExists")
+        await plane.refuseLooks()
+        await #expect(throws: (any Error).self) {
+            try await unaware.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        }
+        #expect(unaware.keeper.state.clusters["c"] == nil)
     }
 
     @Test(.mustEnd) func `a reader that is not adopted yet stops with its cluster`() async throws {

@@ -16,6 +16,7 @@ actor ScriptedPlane: DataPlane {
     private var instances: [InstanceSpec] = []
     private var failovers: [String: ObservedCluster.Failover] = [:]
     private var isQuorumLost = false
+    private var refusesLooks = false
     private var refusesFailovers = false
     /// The number of refused failovers.
     private(set) var refusals = 0
@@ -128,6 +129,7 @@ actor ScriptedPlane: DataPlane {
         instances.append(spec)
     }
 
+    func refuseLooks() { refusesLooks = true }
     func refuseFailovers() { refusesFailovers = true }
     func endUpgrades(_ outcome: UpgradeOutcome) { upgradeOutcome = outcome }
     func refuseBacktracks() { refusesBacktracks = true }
@@ -151,6 +153,7 @@ actor ScriptedPlane: DataPlane {
 
     func observe() async throws -> [ObservedCluster] {
         looks += 1
+        if refusesLooks { throw Refusal() }
         return clusters.values.map { cluster in
             let members = instances.filter { $0.cluster == cluster.id }
             var seen = members.map { spec in

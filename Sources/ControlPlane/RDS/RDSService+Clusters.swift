@@ -93,7 +93,7 @@ extension RDSService {
     func add(
         _ cluster: ClusterRecord, joining global: GlobalClusterRecord? = nil, managesPassword: Bool = false
     ) async throws -> AWSValue {
-        guard await !unadoptedNames().clusters.contains(cluster.id) else { throw clusterExists }
+        guard try await !unadoptedNames().clusters.contains(cluster.id) else { throw clusterExists }
         let asPrimary = [nil, account.region].contains(global?.primary)
         let joining = GlobalRequest.join(region: account.region, cluster: cluster.id, asPrimary: asPrimary)
         if let global, global.decider != account.region { _ = try await decide(joining, about: global) }

@@ -43,7 +43,7 @@ extension RDSService {
         try refuseClusterProperties(input)
         try await checkKey(of: cluster(clusterName, in: state))
         let input = try await checkingInsights(input, of: engine.kind)
-        let unadopted = await unadoptedNames().instances
+        let unadopted = try await unadoptedNames().instances
         return try await update { state in
             let cluster = try cluster(clusterName, in: state)
             guard cluster.engine == engine.kind else {

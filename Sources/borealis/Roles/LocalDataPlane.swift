@@ -209,7 +209,7 @@ struct LocalDataPlane: DataPlane {
         do {
             try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
         } catch let error as RemoteError {
-            guard await quorumObstacle() == nil else { throw error }
+            guard try await status().quorumObstacle == nil else { throw error }
             throw PlaneRefusal("\(error)")
         }
     }
