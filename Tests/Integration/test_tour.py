@@ -16,6 +16,7 @@ import urllib.parse
 import psycopg
 import pytest
 
+from harness.failing_calls import failing_from_start
 from harness.refusal import refuse
 from harness.region import BOREALIS, DEADLINE, check_tuning, is_alive, kill, run_in_engine, until
 
@@ -130,6 +131,12 @@ def test_down_twice_is_no_error(region):
     region.down()
     assert "nothing is running" in region.down().stdout
     region.up()
+
+
+def test_down_does_not_take_an_unreadable_lock_for_a_free_one(region):
+    launcher = failing_from_start("openat", "error=ENFILE", [region.directory / "lock"])
+    result = subprocess.run([*launcher, BOREALIS, "down", "--data", region.directory], capture_output=True, text=True, timeout=60)
+    assert result.returncode != 0 and "cannot examine" in result.stderr
 
 
 def test_second_up_is_refused(region):

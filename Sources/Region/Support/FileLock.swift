@@ -74,7 +74,7 @@ package final class FileLock: Sendable {
     }
 
     /// Whether the lock certainly has no holder. False if an error prevents the check.
-    static func isFree(_ path: String) -> Bool { probe(path)?.isFree ?? (errno == ENOENT) }
+    package static func isFree(_ path: String) -> Bool { probe(path)?.isFree ?? (errno == ENOENT) }
 
     /// Whether the last holder has exited and left the file behind. Before the first holder, it is missing or empty.
     static func isAbandoned(_ path: String) -> Bool {
@@ -85,7 +85,7 @@ package final class FileLock: Sendable {
     /// Whether the lock can be taken, and the process that its file names. Nil, with `errno` set, if the file cannot be
     /// opened.
     private static func probe(_ path: String) -> (isFree: Bool, owner: Int32?)? {
-        let fd = open(path, O_RDWR | O_CLOEXEC)
+        let fd = open(path, O_RDONLY | O_CLOEXEC)
         guard fd >= 0 else { return nil }
         defer { close(fd) }
         return (flock(fd, LOCK_SH | LOCK_NB) == 0, owner(fd))

@@ -23,6 +23,9 @@ struct Down: ParsableCommand {
     func run() throws {
         let directory = try region.readableDirectory()
         guard let pid = FileLock.holder(directory.lock) else {
+            guard FileLock.isFree(directory.lock) else {
+                throw RegionError("cannot examine \(directory.lock)", remedy: "check its permissions and its disk")
+            }
             return print("nothing is running in \(directory.path)")
         }
         awaitSnapshots()
@@ -35,7 +38,7 @@ struct Down: ParsableCommand {
         }
         let end = ContinuousClock.now + .seconds(timeout)
         var patience = ContinuousClock.now + .seconds(3)
-        while FileLock.holder(directory.lock) != nil {
+        while !FileLock.isFree(directory.lock) {
             guard ContinuousClock.now < end else {
                 throw RegionError(
                     "process \(pid) is still shutting down", remedy: "wait, or stop it with `kill -9 \(pid)`")
@@ -59,7 +62,7 @@ struct Down: ParsableCommand {
     /// - Returns: nil if the process has exited without a reply, as a host with little to stop may
     private func requestStop(of pid: Int32) throws -> AdminReply? {
         let end = ContinuousClock.now + .seconds(min(timeout, Self.silenceSeconds))
-        while FileLock.holder(region.directory.lock) != nil {
+        while !FileLock.isFree(region.directory.lock) {
             do { return try region.client.send(AdminRequest(machine ? .leave : .stop)) } catch is RegionError {
                 guard ContinuousClock.now < end else {
                     throw RegionError(
