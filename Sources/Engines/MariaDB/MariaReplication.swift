@@ -52,7 +52,10 @@ package struct MariaReplication: Sendable {
             } else {
                 [readersAccount, writerStatements] + (settings.hasReaders ? [start] : [])
             }
-        let first = ["\(Self.ownSettings), sql_log_bin = 0;", linkAccount]
+        // After a crash, transactions keep their locks while they roll back. A timeout would skip all later statements.
+        let first = [
+            "\(Self.ownSettings), sql_log_bin = 0;", "SET SESSION innodb_lock_wait_timeout = 3600;", linkAccount,
+        ]
         return (first + parts).joined(separator: "\n") + "\n"
     }
 
