@@ -120,7 +120,8 @@ bool bx_is_in_volume(int fd) {
 
 int bx_track_if_in_volume(int fd) {
     struct stat st;
-    if (fstat(fd, &st) != 0 || st.st_dev != (S_ISDIR(st.st_mode) ? bx.root_device : bx.ring->file_device)) return 0;
+    if (fstat(fd, &st) != 0) return where_is(fd, BX_VOLUME) == BX_OUTSIDE ? 0 : -1;
+    if (st.st_dev != (S_ISDIR(st.st_mode) ? bx.root_device : bx.ring->file_device)) return 0;
     if (S_ISDIR(st.st_mode)) return where_is(fd, BX_OUTSIDE) == BX_VOLUME ? bx_track(fd, BX_KIND_DIRECTORY, 0, st.st_ino, 0, 0) : 0;
     if (!S_ISREG(st.st_mode)) return 0;
     uint32_t slot;

@@ -82,11 +82,12 @@ static void import_name(char name[IMPORT_NAME_MAX], uint64_t id) {
 }
 
 // The kernel grants a read lease only on a file that nobody has open for writing (fcntl(2), "Leases"). If it
-// fails for another reason than that leases are unsupported or not allowed, there may be a writer.
+// lacks the memory to find out, there may be a writer.
 static bool has_writer(int fd) {
     // Breaking the lease would otherwise send SIGIO, which kills by default.
     if (bx_real.fcntl(fd, F_SETSIG, (void *)SIGURG) != 0) return false;
-    if (bx_real.fcntl(fd, F_SETLEASE, (void *)F_RDLCK) != 0) return errno != EINVAL && errno != EACCES;
+    if (bx_real.fcntl(fd, F_SETLEASE, (void *)F_RDLCK) != 0)
+        return errno == EAGAIN || errno == ENOMEM || errno == ENOLCK;
     bx_real.fcntl(fd, F_SETLEASE, (void *)F_UNLCK);
     return false;
 }

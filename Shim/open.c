@@ -154,8 +154,9 @@ static int adopt(int fd) {
     if (fd < 0) return fd;
     bx_forget_descriptor(fd); // closedir and similar calls close descriptors without the shim
     if (bx_track_if_in_volume(fd) == 0) return fd;
+    const int error = errno;
     bx_real.close(fd);
-    errno = EMFILE;
+    errno = error;
     return -1;
 }
 

@@ -60,11 +60,13 @@ static ssize_t preadv_file(int fd, struct bx_fd *file, const struct iovec *parts
 
 static ssize_t readv_file(int fd, struct bx_fd *file, const struct iovec *parts, int count) {
     if (count <= 0 || count > 1024) return bx_real.readv(fd, parts, count);
-    off_t offset = lseek(fd, 0, SEEK_CUR);
-    if (offset < 0) return -1;
-    ssize_t n = preadv_file(fd, file, parts, count, offset, 0);
-    if (n > 0) lseek(fd, offset + n, SEEK_SET);
-    return n;
+    const off_t offset = lseek(fd, 0, SEEK_CUR);
+    if (offset >= 0) {
+        const ssize_t n = preadv_file(fd, file, parts, count, offset, 0);
+        if (n <= 0 || lseek(fd, offset + n, SEEK_SET) >= 0) return n;
+    }
+    bx_check_failed_read(fd);
+    return -1;
 }
 
 ssize_t bx_read_plain(int fd, void *to, size_t length) {

@@ -303,8 +303,9 @@ valid:;
             gather(buffers->copy, piece.length, &parts, &skip);
             bx_note_use(file, piece.offset);
             well = write_piece(&piece);
+            // If the offset stays, the next write lands on this piece, which must then not count. An append does not.
+            if (well && !positioned) well = lseek(fd, at + (off_t)piece.length, SEEK_SET) >= 0 || append;
             if (well) done += piece.length;
-            if (well && !positioned) lseek(fd, at + (off_t)piece.length, SEEK_SET);
         }
         int error = errno;
         bx_unlock_span(&set);

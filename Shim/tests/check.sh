@@ -178,14 +178,25 @@ test_glitches() { # a call of the shim's own that fails once is not taken for an
     rm -rf "$work/calls.mirror"
     (cd "$work/calls" && mirror nobody calls --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || return 1
     glitch() { # injection path command ...
-        on_holes -- strace -qq -o /dev/null -P "$2" --inject="$1:when=1" "${@:3}"
+        on_holes -- strace -qq -o /dev/null -P "$2" --inject="$1" "${@:3}"
     }
     # The kernel returns what precedes a page that it cannot read.
-    glitch pread64,preadv2:retval=4096 "$work/mapped/mapped" dd if=mapped of=page.tmp bs=8192 count=1 &&
+    glitch pread64,preadv2:retval=4096:when=1 "$work/mapped/mapped" dd if=mapped of=page.tmp bs=8192 count=1 &&
         cmp -n 8192 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" || return 1
-    glitch getdents64:error=EIO "$work/mapped" env 'BOREALIS_ARCHIVED=map*' awk 'BEGIN { system(": mapped") }' 2>&1 |
+    # Whichever move of a file's offset fails, the program fails or gets it right.
+    local nth
+    for nth in 1 2 3 4 5 6; do
+        glitch lseek:error=EIO:when=$nth "$work/mapped/seen" sh -c '{ echo a && echo b; } >seen' &&
+            [ "$(xargs <"$work/mapped/seen")" != "a b" ] && return 1
+        glitch lseek:error=EIO:when=$nth "$work/mapped/mapped" dd if=mapped of=page.tmp bs=4096 count=2 &&
+            ! cmp -n 8192 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" && return 1
+    done
+    # A path through /proc leads into the volume too.
+    glitch %%stat:error=EIO:when=1 "$work/mapped/mapped" dd if="/proc/self/root$work/mapped/mapped" of=page.tmp count=1 &&
+        ! cmp -n 512 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" && return 1
+    glitch getdents64:error=EIO:when=1 "$work/mapped" env 'BOREALIS_ARCHIVED=map*' awk 'BEGIN { system(": mapped") }' 2>&1 |
         grep 'cannot fetch the log files' || return 1
-    glitch openat:error=ENFILE /proc/self/fd true 2>&1 | grep 'cannot examine the inherited descriptors'
+    glitch openat:error=ENFILE:when=1 /proc/self/fd true 2>&1 | grep 'cannot examine the inherited descriptors'
 }
 
 test_ext4() ( # where a write that does not complete can leave zeros in a hole
