@@ -66,7 +66,9 @@ struct MariaAccounts {
         SET SESSION sql_log_bin = 1, sql_mode = 'NO_AUTO_CREATE_USER';
         IF EXISTS (SELECT 1 FROM information_schema.USER_PRIVILEGES \
         WHERE BINARY GRANTEE = "'\(administrator)'@'%'" AND PRIVILEGE_TYPE = 'USAGE') \
-        THEN \(mariaGrants.replacing("\n", with: " ")) END IF;
+        THEN \(mariaGrants.replacing("\n", with: " ")) \
+        BEGIN DECLARE CONTINUE HANDLER FOR \(Self.noSuchTable) BEGIN END; \(logGrants.replacing("\n", with: " ")) END; \
+        END IF;
 
         """
     }
@@ -76,7 +78,9 @@ struct MariaAccounts {
         MariaTimeZones.tables.map { "GRANT INSERT, DELETE ON mysql.\($0) TO '\(administrator)'@'%';" }
     }
 
-    /// Lets the administrator truncate the log tables. Only for a new database: this fails once a table is dropped.
+    private static let noSuchTable = 1146
+
+    /// Lets the administrator truncate the log tables. This fails with `noSuchTable` once one is dropped.
     private var logGrants: String {
         ["general_log", "slow_log"].map { "GRANT DROP ON mysql.\($0) TO '\(administrator)'@'%';" }
             .joined(separator: "\n")
