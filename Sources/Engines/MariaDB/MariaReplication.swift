@@ -80,10 +80,12 @@ package struct MariaReplication: Sendable {
             """
     }
 
+    /// The row is looked for without a lock, because a heartbeat that is rolling back would keep all clients waiting.
     private var writerStatements: String {
         """
         CREATE TABLE IF NOT EXISTS \(Self.heartbeat) (id TINYINT PRIMARY KEY, at BIGINT NOT NULL) ENGINE=InnoDB;
-        INSERT IGNORE INTO \(Self.heartbeat) VALUES (\(Self.beatRow), 0);
+        SELECT COUNT(*) INTO @found FROM \(Self.heartbeat) WHERE id = \(Self.beatRow);
+        INSERT IGNORE INTO \(Self.heartbeat) SELECT \(Self.beatRow), 0 FROM DUAL WHERE @found = 0;
         GRANT SELECT, INSERT, UPDATE ON \(Self.heartbeat) TO \(link);
         """
     }
