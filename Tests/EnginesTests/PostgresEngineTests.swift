@@ -121,8 +121,11 @@ import Testing
     }
 
     /// Without the program's result, a copy could lose commits or libraries, or write to its source's archive.
-    @Test(arguments: [nil, "pg_controldata", "postgres", "cp", "mv"])
-    func `a copy does not start if a step of the script fails`(failing: String?) throws {
+    /// Only a server that accepts clients asks `postgres` for its libraries.
+    @Test(arguments: [
+        (nil, false), ("pg_controldata", false), ("cp", false), ("mv", false), (nil, true), ("postgres", true),
+    ])
+    func `a copy does not start if a step of the script fails`(failing: String?, acceptsClients: Bool) throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try FileManager.default.createDirectory(atPath: "\(path)/pgdata/pg_twophase", withIntermediateDirectories: true)
@@ -138,8 +141,7 @@ import Testing
                 superuser: "postgres", password: "secret",
                 overrides: [ActivityIdentity.setting: "cluster-C/db-I", "borealis.reset_alter_system": "on"]))
         let mount = EngineMount(root: path, environment: [:])
-        // Only a server that accepts clients asks for its libraries.
-        _ = try ChildProcess.spawn(failing == "postgres" ? engine.launch(mount) : engine.adoption(mount)).wait()
+        _ = try ChildProcess.spawn(acceptsClients ? engine.launch(mount) : engine.adoption(mount)).wait()
         #expect(FileManager.default.fileExists(atPath: "\(path)/started") == (failing == nil))
         #expect(try String(contentsOfFile: altered, encoding: .utf8).hasSuffix("archive_mode = off\n"))
     }

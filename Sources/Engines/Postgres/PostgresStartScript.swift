@@ -71,7 +71,7 @@ enum PostgresStartScript {
     /// there and dead rows on the writer. That must happen through the shim, or the file table would keep their inodes.
     private static let dropLeftovers = """
         [ -h "$0/postmaster.opts" ] || { rm -f "$0/postmaster.opts"; ln -s /dev/null "$0/postmaster.opts"; }
-        if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
+        if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/* || exit; fi
         """
 
     /// Archiving stays off if it was turned off, because the archive may be another cluster's: see `parting`.
@@ -137,7 +137,7 @@ enum PostgresStartScript {
     private static let pinRecovery = """
         if [ -e "$0/standby.signal" ] || [ -e "$0/recovery.signal" ]; then
             ours='^(primary_|recovery_target|promote_trigger_file)'
-            ! grep -Eqs "$ours" "$altered" || sed -Ei "/$ours/d" "$altered"
+            ! grep -Eqs "$ours" "$altered" || sed -Ei "/$ours/d" "$altered" || exit
             [ -e "$0/standby.signal" ] && restore= || restore=false
             set -- "$@" -c restore_command=$restore -c archive_cleanup_command= -c recovery_end_command=
         fi
