@@ -30,8 +30,8 @@ extension Backups {
         let then: Origin
         do {
             then = try origin(inBackupsOf: RestoreRequest(source: request.source ?? "", time: asked + 2), end)
-        } catch is RegionError {
-            // Only a refusal says that there is nothing better. A store that fails is asked again.
+        } catch let error where error is RegionError || (error as? ObjectStoreError)?.isDamage == true {
+            // Only a refusal or damage says that there is nothing better. A store that fails is asked again.
             return found
         }
         if let volume = VolumeID(text: found.source.volume) { unpin(found.source.point, of: volume) }
