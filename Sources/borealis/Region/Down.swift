@@ -24,7 +24,7 @@ struct Down: ParsableCommand {
         let directory = try region.readableDirectory()
         guard let pid = FileLock.holder(directory.lock) else {
             guard FileLock.isFree(directory.lock) else {
-                throw RegionError("cannot examine \(directory.lock)", remedy: "check its permissions and its disk")
+                throw RegionError("cannot examine \(directory.lock)", remedy: "try again, or check its disk")
             }
             return print("nothing is running in \(directory.path)")
         }
