@@ -9,7 +9,7 @@ HEADERS = shim.h exports.h intercept.def $(wildcard ../Sources/CBorealis/include
 LIBRARY = $(OUT)/libborealis_shim.so
 PLUGIN = $(OUT)/borealis_login.so
 CALLS = tests/calls.c tests/calls_absent.c tests/calls_sockets.c
-TESTS = $(OUT)/unit $(OUT)/mirror $(OUT)/calls $(OUT)/requests $(OUT)/bench
+TESTS = $(OUT)/unit $(OUT)/mirror $(OUT)/calls $(OUT)/glitches $(OUT)/requests $(OUT)/bench
 
 all: $(LIBRARY) $(PLUGIN)
 
@@ -38,6 +38,8 @@ $(OUT)/mirror: tests/mirror.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/mirror.c -lpthread
 $(OUT)/calls: $(CALLS) tests/calls.h tests/must.h $(HEADERS)
 	$(CC) $(FLAGS) -o $@ $(CALLS) -lpthread -ldl
+$(OUT)/glitches: tests/glitches.c tests/calls.h tests/must.h $(HEADERS)
+	$(CC) $(FLAGS) -o $@ tests/glitches.c
 $(OUT)/requests: tests/requests.c tests/must.h $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/requests.c -lpthread
 $(OUT)/bench: tests/bench.c $(HEADERS)

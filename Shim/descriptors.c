@@ -114,8 +114,14 @@ static enum bx_where where_is(int fd, enum bx_where if_unknown) {
 }
 
 // A directory's entry may be stale, because closedir closes its descriptor without the shim.
-bool bx_is_in_volume(int fd) {
-    return bx_file_at(fd) || (bx_active() && where_is(fd, bx_volume_item_at(fd) ? BX_VOLUME : BX_OUTSIDE) == BX_VOLUME);
+int bx_in_volume(int fd) {
+    if (bx_file_at(fd)) return 1;
+    if (!bx_active()) return 0;
+    struct bx_place place;
+    if (bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0)
+        return bx_is_transient() ? -1 : bx_volume_item_at(fd) != NULL;
+    bx_classify(&place);
+    return place.where == BX_VOLUME;
 }
 
 int bx_track_if_in_volume(int fd) {

@@ -66,7 +66,8 @@ static int make_whole(const char *path) {
 // Access through a symbolic link under a local name would bypass the volume.
 static bool makes_local_link(int from_dir, const char *from, const struct bx_place *to) {
     struct stat st;
-    return to->where == BX_LOCAL && fstatat(from_dir, from, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
+    if (to->where != BX_LOCAL) return false;
+    return fstatat(from_dir, from, &st, AT_SYMLINK_NOFOLLOW) == 0 ? S_ISLNK(st.st_mode) : bx_is_transient();
 }
 
 // ---- Rename.
@@ -85,9 +86,8 @@ static void import_name(char name[IMPORT_NAME_MAX], uint64_t id) {
 // lacks the memory to find out, there may be a writer.
 static bool has_writer(int fd) {
     // Breaking the lease would otherwise send SIGIO, which kills by default.
-    if (bx_real.fcntl(fd, F_SETSIG, (void *)SIGURG) != 0) return false;
-    if (bx_real.fcntl(fd, F_SETLEASE, (void *)F_RDLCK) != 0)
-        return errno == EAGAIN || errno == ENOMEM || errno == ENOLCK;
+    if (bx_real.fcntl(fd, F_SETSIG, (void *)SIGURG) != 0 || bx_real.fcntl(fd, F_SETLEASE, (void *)F_RDLCK) != 0)
+        return errno == EAGAIN || errno == ENOLCK || bx_is_transient();
     bx_real.fcntl(fd, F_SETLEASE, (void *)F_UNLCK);
     return false;
 }
@@ -323,12 +323,15 @@ int fchmod(int fd, mode_t mode) {
     struct bx_place place;
     struct stat st, there;
     int saved = errno;
-    if (!bx_is_in_volume(fd) || fstat(fd, &st) != 0 || !(file || S_ISDIR(st.st_mode))) return bx_real.fchmod(fd, mode);
+    const int inside = bx_in_volume(fd);
+    if (inside < 0 || (inside && fstat(fd, &st) != 0)) return -1;
+    if (!inside || !(file || S_ISDIR(st.st_mode))) return bx_real.fchmod(fd, mode);
     // Without its mark, a removed file's absent blocks would be read as zeros.
     if (bx_is_marked_incomplete(st.st_mode, st.st_nlink)) mode |= S_ISVTX;
     // A descriptor whose name is gone reads as "... (deleted)"; there is no path to record then.
-    if (st.st_nlink == 0 || bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0 ||
-        lstat(place.path, &there) != 0 || there.st_ino != st.st_ino) {
+    const bool is_found = bx_path_of_descriptor(fd, place.path, sizeof place.path) == 0 && lstat(place.path, &there) == 0;
+    if (!is_found && bx_is_transient()) return -1;
+    if (st.st_nlink == 0 || !is_found || there.st_ino != st.st_ino) {
         errno = saved;
         return bx_real.fchmod(fd, mode);
     }

@@ -153,8 +153,7 @@ static int canonical(int dir, const char *path, int flags, char *to, size_t room
     return status;
 }
 
-// Whether the last error is not the path's fault, so that the caller's own call might succeed.
-static bool is_transient(void) { return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO; }
+bool bx_is_transient(void) { return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO; }
 
 // Classifies the path that the kernel has resolved, in place of the lexical one. No link of the volume leads out of it,
 // so if this path did, a directory has been moved or replaced by hand. The call would go unrecorded.
@@ -186,7 +185,7 @@ int bx_place_exactly(int dir, const char *path, struct bx_place *place) {
     }
     char found[4096];
     if (canonical(dir, parent, O_DIRECTORY, found, sizeof found) != 0)
-        return is_transient() && place->where != BX_LOCAL ? -1 : 0;
+        return bx_is_transient() && place->where != BX_LOCAL ? -1 : 0;
     size_t n = strlen(found);
     if (n + name + 2 > sizeof place->path) {
         errno = ENAMETOOLONG;

@@ -36,7 +36,7 @@ int lsetxattr(const char *path, const char *name, const void *value, size_t size
     return refuses_attributes(bx_place_exactly, path) ? -1 : bx_real.lsetxattr(path, name, value, size, flags);
 }
 int fsetxattr(int fd, const char *name, const void *value, size_t size, int flags) {
-    if (!bx_is_in_volume(fd)) return bx_real.fsetxattr(fd, name, value, size, flags);
+    if (bx_in_volume(fd) == 0) return bx_real.fsetxattr(fd, name, value, size, flags);
     errno = ENOTSUP;
     return -1;
 }

@@ -116,6 +116,8 @@ int bx_place_exactly(int dir, const char *path, struct bx_place *place);
 int bx_place_following(int dir, const char *path, struct bx_place *place);
 void bx_note_directory_change(void);
 int bx_path_of_descriptor(int fd, char *to, size_t room);
+// Whether the last error is not the path's fault, so that the caller's own call might succeed.
+bool bx_is_transient(void);
 
 // ---- Descriptors (descriptors.c, open.c).
 
@@ -179,8 +181,8 @@ static inline struct bx_client *bx_client_at(int fd) {
 int bx_fd_flags(int flags);
 // Enters a descriptor in the table. -1 with errno if it is beyond the table.
 int bx_track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t id, uint32_t slot);
-// True also for a descriptor that libc has opened itself, as for opendir.
-bool bx_is_in_volume(int fd);
+// 1 or 0, also for a descriptor that libc has opened itself, as for opendir. -1 with errno if that cannot be found out.
+int bx_in_volume(int fd);
 // Tracks a descriptor of unknown origin if it is a file or directory of the volume. Nonzero if it cannot be tracked.
 int bx_track_if_in_volume(int fd);
 int bx_classify_inherited(void);

@@ -173,30 +173,43 @@ on_holes() { # options ... -- command ...
     (cd "$work/$place" && mirror nobody "$place" --attach holes --mirror "$work/calls.mirror" --local '*.tmp' "$@")
 }
 
-test_glitches() { # a call of the shim's own that fails once is not taken for an answer
-    fresh nobody calls
-    rm -rf "$work/calls.mirror"
-    (cd "$work/calls" && mirror nobody calls --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || return 1
-    glitch() { # injection path command ...
-        on_holes -- strace -qq -o /dev/null -P "$2" --inject="$1" "${@:3}"
+test_glitches() { # each system call of glitches.c fails in turn
+    fresh nobody glitches trace
+    rm -rf "$work/cold.mirror"
+    (cd "$work/glitches" && mirror nobody glitches --mirror "$work/cold.mirror" -- "$out/glitches" --prepare) || return 1
+    on_cold() { # command ...
+        fresh nobody glitches
+        rm -rf "$work/glitches.mirror" && cp -a "$work/cold.mirror" "$work/glitches.mirror"
+        (cd "$work/glitches" &&
+            mirror nobody glitches --attach holes --mirror "$work/glitches.mirror" --local '*.tmp' -- "$@") 2>&1
     }
-    # The kernel returns what precedes a page that it cannot read.
-    glitch pread64,preadv2:retval=4096:when=1 "$work/mapped/mapped" dd if=mapped of=page.tmp bs=8192 count=1 &&
-        cmp -n 8192 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" || return 1
-    # Whichever move of a file's offset fails, the program fails or gets it right.
-    local nth
-    for nth in 1 2 3 4 5 6; do
-        glitch lseek:error=EIO:when=$nth "$work/mapped/seen" sh -c '{ echo a && echo b; } >seen' &&
-            [ "$(xargs <"$work/mapped/seen")" != "a b" ] && return 1
-        glitch lseek:error=EIO:when=$nth "$work/mapped/mapped" dd if=mapped of=page.tmp bs=4096 count=2 &&
-            ! cmp -n 8192 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" && return 1
+    traced() { # options of strace ...
+        on_cold sh -c 'exec strace -qq -y -o "$0" "$@" <input >output' "$work/trace/calls" "$@" "$out/glitches"
+    }
+    volume() { (cd "$work/glitches.mirror/tree" && find . -printf '%p %m %l\n' -type f -exec cksum {} + | sort); }
+    traced --trace='%file,%desc' && volume >"$work/expected" || return 1
+    # The loader's calls come before the first use of the ring.
+    awk -F'(' '/borealis-mirror/ { on = 1 } { seen[$1]++ } on && $1 ~ /^[a-z0-9_]+$/ && $1 != "close" { print $1, seen[$1] }' \
+        "$work/trace/calls" >"$work/turns"
+    [ "$(wc -l <"$work/turns")" -gt 300 ] || return 1
+    local error call nth result status=0
+    for error in ${GLITCHES:-ENOMEM}; do
+        while read -r call nth; do
+            result=$(traced --trace="$call" --inject="$call:error=$error:when=$nth" </dev/null)
+            case $result in
+                *'mirror: status 0, 0 problems'*) volume | diff "$work/expected" - && continue ;;
+                # The shim has refused to start, or a stream has reported the error.
+                *'mirror: status '7[14]', 0 problems'*) continue ;;
+            esac
+            grep -v 'volume boundary' <<<"$result" | cut -c1-150
+            grep INJECTED "$work/trace/calls" | cut -c1-200
+            status=1
+        done <"$work/turns"
     done
-    # A path through /proc leads into the volume too.
-    glitch %%stat:error=EIO:when=1 "$work/mapped/mapped" dd if="/proc/self/root$work/mapped/mapped" of=page.tmp count=1 &&
-        ! cmp -n 512 "$work/calls.mirror/tree/mapped" "$work/mapped/page.tmp" && return 1
-    glitch getdents64:error=EIO:when=1 "$work/mapped" env 'BOREALIS_ARCHIVED=map*' awk 'BEGIN { system(": mapped") }' 2>&1 |
-        grep 'cannot fetch the log files' || return 1
-    glitch openat:error=ENFILE:when=1 /proc/self/fd true 2>&1 | grep 'cannot examine the inherited descriptors'
+    # The kernel returns what precedes a page that it cannot read.
+    on_cold strace -qq -o /dev/null -P "$work/glitches/read" --inject=pread64,preadv2:retval=4096:when=1 \
+        dd if=read of=page.tmp bs=8192 count=1 &&
+        cmp -n 8192 "$work/cold.mirror/tree/read" "$work/glitches/page.tmp" && return $status
 }
 
 test_ext4() ( # where a write that does not complete can leave zeros in a hole
@@ -305,8 +318,8 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked sandboxed watch requests mapped glitches ext4 namesake interrupted refused"
-    tests+=" complaint"
+    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted"
+    tests+=" refused complaint glitches"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else
