@@ -23,7 +23,7 @@ static int fetch_log_files(const char *pattern, const char *command) {
     errno = 0;
     const int outcome = glob(pattern, GLOB_ERR, NULL, &logs);
     // Even with GLOB_ERR, an error of readdir only ends the list.
-    int status = errno == EIO || errno == ENOMEM ? -1 : 0;
+    int status = bx_is_transient() ? -1 : 0;
     if (outcome != 0) return outcome == GLOB_NOMATCH || errno == ENOENT ? status : -1;
     for (size_t i = 0, end = 0; i < logs.gl_pathc && status == 0; i++) {
         if (strstr(command, basename(logs.gl_pathv[i]))) end = i + 1 + FILES_AHEAD;

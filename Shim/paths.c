@@ -153,7 +153,13 @@ static int canonical(int dir, const char *path, int flags, char *to, size_t room
     return status;
 }
 
-bool bx_is_transient(void) { return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO; }
+bool bx_is_transient(void) {
+    static const int lasting[] = {ENOENT, ENOTDIR, EACCES, ELOOP,  ENAMETOOLONG, EBADF,
+                                  EFAULT, EINVAL,  EPERM,  ENOSYS, EOPNOTSUPP};
+    for (size_t i = 0; i < sizeof lasting / sizeof *lasting; i++)
+        if (errno == lasting[i]) return false;
+    return errno != 0;
+}
 
 // Classifies the path that the kernel has resolved, in place of the lexical one. No link of the volume leads out of it,
 // so if this path did, a directory has been moved or replaced by hand. The call would go unrecorded.

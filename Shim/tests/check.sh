@@ -193,7 +193,7 @@ test_glitches() { # each system call of glitches.c fails in turn
         "$work/trace/calls" >"$work/turns"
     [ "$(wc -l <"$work/turns")" -gt 300 ] || return 1
     local error call nth result status=0
-    for error in ${GLITCHES:-ENOMEM}; do
+    for error in ${GLITCHES:-EIO}; do
         while read -r call nth; do
             result=$(traced --trace="$call" --inject="$call:error=$error:when=$nth" </dev/null)
             case $result in
