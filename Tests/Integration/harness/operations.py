@@ -88,8 +88,11 @@ class Operator:
                 ["instance", "remove", name, "--cluster", "demo"], lambda: name not in self._cluster()["instances"])
 
     def failover(self):
+        def is_moot():
+            """A removal may have taken the last reader. If it was interrupted, that one is still listed as stopped."""
+            return all(reader["state"] == "stopped" for reader in self._cluster()["readers"])
         if self._cluster()["readers"]:
-            return Operation(["failover", "demo"], lambda: not self._cluster()["readers"])
+            return Operation(["failover", "demo"], is_moot)
 
     def replace_node(self):
         def nodes():
