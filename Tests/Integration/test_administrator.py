@@ -11,7 +11,7 @@ import tempfile
 import psycopg
 import pytest
 
-from harness.cluster import wait_all
+from harness.cluster import ensure_readers, wait_all
 from harness.region import until
 
 
@@ -53,6 +53,8 @@ def test_a_reader_starts_and_follows(region):
 @pytest.mark.parametrize("change", ["PASSWORD 'another'", pytest.param("VALID UNTIL '2020-01-01'", marks=pytest.mark.long)])
 def test_readers_keep_their_account(region, change):
     """As when another cluster's roles are restored."""
+    ensure_readers(region, 1)
+    wait_all(region, 2)
     with region.connect() as connection:
         connection.execute(f"ALTER ROLE rdsrepladmin {change}")
         connection.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")

@@ -69,3 +69,9 @@ def verify(region, name):
         result = region.command("volume", "verify", "--cluster", name, "--json", check=False)
         return result.returncode == 0 and json.loads(result.stdout.splitlines()[-1])["isSound"]
     until(f"all copies of {name} are intact", is_sound, 120, 1)
+
+
+def ensure_readers(region, count):
+    """Adds the readers that an earlier test of the module would have added, so that this one can run alone."""
+    for _ in range(len(region.cluster()["readers"]), count):
+        region.command("instance", "add")

@@ -10,6 +10,7 @@ import urllib.parse
 import pytest
 
 from harness.image import instances_on_image
+from harness.cluster import ensure_readers
 from harness.region import kill, timestamp, until
 from maria_bank import Bank, create
 from maria_compare import compare
@@ -177,6 +178,7 @@ def test_two_readers_follow_the_third_instance(loaded, is_long):
 def test_a_reader_with_a_prepared_transaction_is_remounted_for_a_new_writer(loaded):
     """MariaDB replicates an XA PREPARE before storing it. If the writer dies in between, only its readers have it."""
     region, bank = loaded
+    ensure_readers(region, 2)
     bank.pause()
     cluster = available(region, 2)
     with region.connect() as writer:
