@@ -82,8 +82,8 @@ static void import_name(char name[IMPORT_NAME_MAX], uint64_t id) {
     snprintf(name, IMPORT_NAME_MAX, ".bx-import-%llu", (unsigned long long)id);
 }
 
-// The kernel grants a read lease only on a file that nobody has open for writing (fcntl(2), "Leases"). It
-// otherwise fails with EAGAIN. Any other transient error leaves the question open.
+// The kernel grants a read lease only on a file that nobody has open for writing (fcntl(2), "Leases"). Its
+// refusal, EAGAIN, is a transient error. So is one that leaves the question open, which also counts as a writer.
 static bool has_writer(int fd) {
     // Breaking the lease would otherwise send SIGIO, which kills by default.
     if (bx_real.fcntl(fd, F_SETSIG, (void *)SIGURG) != 0 || bx_real.fcntl(fd, F_SETLEASE, (void *)F_RDLCK) != 0)

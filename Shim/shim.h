@@ -116,7 +116,7 @@ int bx_place_exactly(int dir, const char *path, struct bx_place *place);
 int bx_place_following(int dir, const char *path, struct bx_place *place);
 void bx_note_directory_change(void);
 int bx_path_of_descriptor(int fd, char *to, size_t room);
-// Whether the last error is not the arguments' fault. It then says nothing about the file, and another call may succeed.
+// Whether the last error is not the arguments' fault. It then says nothing about the file.
 bool bx_is_transient(void);
 
 // ---- Descriptors (descriptors.c, open.c).

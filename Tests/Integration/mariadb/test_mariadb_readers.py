@@ -9,8 +9,8 @@ import urllib.parse
 
 import pytest
 
-from harness.image import instances_on_image
 from harness.cluster import ensure_readers
+from harness.image import instances_on_image
 from harness.region import kill, timestamp, until
 from maria_bank import Bank, create
 from maria_compare import compare
