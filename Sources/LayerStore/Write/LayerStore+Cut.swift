@@ -37,12 +37,6 @@ extension LayerStore {
         try cut(draft(batches: batches, upTo: upTo))
     }
 
-    /// Whether the draft starts where this store's layers end.
-    package func takes(_ draft: LayerDraft) -> Bool {
-        let now = current
-        return draft.layeredLSN == now.layeredLSN && draft.previousEnd == now.previousEnd
-    }
-
     /// Sorts the batches into layers; see `cut(batches:upTo:)`. Writes nothing.
     package func draft(batches: [(BatchHeader, ByteBuffer)], upTo: LSN) throws -> LayerDraft {
         let now = current

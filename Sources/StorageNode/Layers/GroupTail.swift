@@ -4,6 +4,7 @@ package import LayerCore
 internal import Locks
 package import NIOCore
 internal import SegmentCore
+internal import Synchronization
 package import VolumeModel
 
 /// The payloads of one protection group that are not in layers yet, shared by the host's nodes of the group.
@@ -28,6 +29,8 @@ package final class GroupTail: Sendable {
     private static let partBytesMin = 384
 
     private let state = UnfairMutex(State())
+    /// Held while the payloads are cut into layers, and taken before the host's locks.
+    let cutting = Mutex<Void>(())
     private let sealer: PartSealer
     let volume: VolumeID
     let group: GroupID

@@ -126,18 +126,43 @@ extension StorageHost {
         }
     }
 
-    /// Cuts one layer for each node's segment of the group. Returns false if none advanced.
+    /// Cuts the group's next layer on each node. Returns false if none advanced.
+    ///
+    /// Nodes share their merges, and can repair each other's layers, only if all their layers end at the same LSNs. A
+    /// single different one sets a node apart for good. So a group has one cut at a time, and a node that has missed a
+    /// cut repeats it first.
+    ///
     /// - Parameter inParallel: all nodes write at once, which is faster but leaves commits less of the device
     @discardableResult
     func cutLayers(_ key: GroupKey, inParallel: Bool = false) -> Bool {
+        guard let tail = state.withLock({ $0.tails[key] }) else { return false }
+        let advanced = tail.cutting.withLock { _ in
+            let starts = Set(nodes.compactMap { settledSegment(key.segment(on: $0))?.layers.layeredLSN }).sorted()
+            let cuts = starts.map { start in
+                cutLayers(key, from: start, upTo: starts.first { $0 > start }, inParallel: inParallel)
+            }
+            return cuts.contains(true)
+        }
+        settle()
+        dropTail(key)
+        guard advanced else { return false }
+        hasNewLayers.store(true, ordering: .relaxed)
+        state.withLock { _ = $0.uncompacted.insert(key) }
+        merging.signal()
+        return true
+    }
+
+    /// Writes one draft to the nodes whose layers end at `start`. Returns false if none advanced.
+    private func cutLayers(_ key: GroupKey, from start: LSN, upTo limit: LSN?, inParallel: Bool) -> Bool {
         let advanced = Atomic(false)
         let writers = DispatchGroup()
-        var latest: LayerDraft?
+        var shared: LayerDraft?
         for node in nodes {
-            guard let segment = settledSegment(key.segment(on: node)),
-                let draft = attemptCut(of: segment, { try draftLayer(segment, reusing: latest) })
-            else { continue }
-            latest = draft
+            guard let segment = settledSegment(key.segment(on: node)), segment.layers.layeredLSN == start else {
+                continue
+            }
+            shared = shared ?? attemptCut(of: segment) { try draftLayer(segment, upTo: limit) }
+            guard let draft = shared, draft.end <= state.withLock({ _ in segment.machine.complete }) else { continue }
             writers.enter()
             let write: @Sendable () -> Void = { [self] in
                 if inParallel { bx_thread_is_background() }
@@ -149,13 +174,7 @@ extension StorageHost {
             if inParallel { startThread("layers", write) } else { write() }
         }
         writers.wait()
-        settle()
-        dropTail(key)
-        guard advanced.load(ordering: .relaxed) else { return false }
-        hasNewLayers.store(true, ordering: .relaxed)
-        state.withLock { _ = $0.uncompacted.insert(key) }
-        merging.signal()
-        return true
+        return advanced.load(ordering: .relaxed)
     }
 
     /// Runs one step of a cut. A failure affects only the segment's node.
@@ -169,7 +188,7 @@ extension StorageHost {
 
     /// Makes a draft durable in the segment's layers. Returns whether the segment advanced.
     func cutLayer(_ segment: HostedSegment, _ draft: LayerDraft) throws -> Bool {
-        // A backup or clone may cut concurrently with the background thread. The loser has nothing left to do.
+        // A copy from a peer may have moved the layers on since the draft was made.
         do { try segment.layers.cut(draft) } catch LayerStoreError.brokenChain { return false }
         return state.withLock { state in
             guard state.segments[segment.id] === segment else { return false }
@@ -179,13 +198,10 @@ extension StorageHost {
     }
 
     /// The next layer's worth of the segment's history; nil if there is none.
-    /// - Parameter other: another node's draft, which is returned if it fits this segment
-    func draftLayer(_ segment: HostedSegment, reusing other: LayerDraft? = nil) throws -> LayerDraft? {
-        if let other, other.end <= state.withLock({ _ in segment.machine.complete }), segment.layers.takes(other) {
-            return other
-        }
+    /// - Parameter limit: where another node's layers end. A draft that reaches it may be empty.
+    func draftLayer(_ segment: HostedSegment, upTo limit: LSN? = nil) throws -> LayerDraft? {
         let (history, upTo) = state.withLock { state -> ([BatchHeader], LSN) in
-            let complete = segment.machine.complete
+            let complete = min(segment.machine.complete, limit ?? LSN(.max))
             let all = segment.machine.history(after: segment.machine.floor.lsn, upTo: complete)
             var bytes = 0
             let history = all.prefix { header in
@@ -194,7 +210,7 @@ extension StorageHost {
             }
             return (Array(history), history.count == all.count ? complete : history.last?.end ?? .zero)
         }
-        guard !history.isEmpty, let batches = try open(history, of: segment) else { return nil }
+        guard !history.isEmpty || upTo == limit, let batches = try open(history, of: segment) else { return nil }
         return try segment.layers.draft(batches: batches, upTo: upTo)
     }
 
