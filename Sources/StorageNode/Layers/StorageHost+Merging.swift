@@ -70,11 +70,14 @@ extension StorageHost {
     /// Merges each segment's layers as long as needed, together with those of peers that hold the same layers.
     private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Merged {
         let cramped = state.withLock { $0.cramped }
-        var ids = nodes.map { key.segment(on: $0) }.filter { !cramped.contains($0) }[...]
+        let all = nodes.map { key.segment(on: $0) }.filter { !cramped.contains($0) }
+        var ids = all[...]
         var merged = Merged.all
         while let id = ids.first, !isStopping {
             let isBusy = isBusy(&pace)
-            let work = mergeStep.withLock { _ in merge(id, with: ids.dropFirst(), isWriterBusy: isBusy) }
+            // Including those that are done: a step may have become due since, and would set them apart for good.
+            let peers = all.filter { $0 != id }
+            let work = mergeStep.withLock { _ in merge(id, with: peers, isWriterBusy: isBusy) }
             if work?.hasMore == true {
                 if state.withLock({ $0.overgrown ?? key }) != key { return .untilInterrupted }
             } else {
@@ -97,9 +100,7 @@ extension StorageHost {
     /// One merge step. Runs under `mergeStep`, so that it never uses a segment that was taken out of service before the
     /// previous step ended.
     /// - Returns: nil if the segment is not in service, or its layers cannot be merged
-    private func merge(
-        _ id: SegmentID, with peers: ArraySlice<SegmentID>, isWriterBusy: Bool
-    ) -> CompactionWork? {
+    private func merge(_ id: SegmentID, with peers: [SegmentID], isWriterBusy: Bool) -> CompactionWork? {
         guard let layers = settledSegment(id)?.layers else { return nil }
         do {
             // The pins are the volume's, whichever node was asked for them.
