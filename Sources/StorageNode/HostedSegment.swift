@@ -42,6 +42,8 @@ final class HostedSegment: @unchecked Sendable {
     var lacksLayers: Bool { lacksLayers(below: machine.floor.lsn) }
     /// Needs no state lock, given a floor that was read under it.
     func lacksLayers(below floor: LSN) -> Bool { layers.layeredLSN < floor }
+    /// False if its layers are about to be replaced by a peer's.
+    var keepsItsLayers: Bool { !isCopying && !lacksLayers }
 
     /// The tail may have dropped parts that are not in this segment's layers, leaving them only in the journal.
     var mayLackPayloads: Bool { machine.firstRetained.map { $0 <= tail.dropped } ?? false }

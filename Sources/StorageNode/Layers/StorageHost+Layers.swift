@@ -122,7 +122,7 @@ extension StorageHost {
     func settledSegment(_ id: SegmentID) -> HostedSegment? {
         state.withLock { state in
             guard state.isReady(id.node) else { return nil }
-            return state.segments[id].flatMap { $0.isCopying || $0.lacksLayers ? nil : $0 }
+            return state.segments[id].flatMap { $0.keepsItsLayers ? $0 : nil }
         }
     }
 
@@ -265,9 +265,9 @@ extension StorageHost {
         return found
     }
 
-    /// Forgets payloads that the local members of the group have in layers. A member that is being copied, replaying
-    /// or cut off may take long enough to fill memory, so it is ignored and later reads the payloads from its journal.
-    /// If all members are being copied, as after a zone's outage, everything known to be history is dropped.
+    /// Forgets payloads that the local members of the group have in layers. A member that needs a copy, is replaying
+    /// or is cut off may take long enough to fill memory, so it is ignored and later reads the payloads from its
+    /// journal. If all members need a copy, as after a zone's outage, everything known to be history is dropped.
     func dropTail(_ key: GroupKey) {
         state.withLock { state in
             let members = state.nodes.compactMap { node -> HostedSegment? in
@@ -278,7 +278,7 @@ extension StorageHost {
                 else { return nil }
                 return segment
             }
-            let settled = members.filter { !$0.isCopying }
+            let settled = members.filter(\.keepsItsLayers)
             let ready = settled.filter { state.hears($0.id.node) }
             let floors = (ready.isEmpty ? settled : ready).map(\.machine.floor.lsn)
             // Under the lock, so that a copy that ends now sees the drop.

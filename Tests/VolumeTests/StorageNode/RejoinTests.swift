@@ -114,6 +114,22 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a node that waits for its refill keeps no payloads in memory`() throws {
+        try F.run { fixture in
+            let host = fixture.host
+            // Neither has a peer to copy from.
+            for node in F.both { fixture.install([node], on: node) }
+            let first = try fixture.append(1, after: .zero, to: F.both)
+            try fixture.wait { host.bytesHeld == 0 }
+            try host.inject(.killNode(F.a1))
+            try FileManager.default.removeItem(atPath: "\(fixture.directory)/\(F.a1)")
+            try host.inject(.startNode(F.a1))
+            try #require(host.refill(F.a1))
+            let end = try fixture.append(3, after: first, to: F.both)
+            try fixture.wait { fixture.segment(of: F.a2)?.layered == end.value && host.bytesHeld == 0 }
+        }
+    }
+
     @Test func `a refill outlasts another node's restart, but does not cover a later loss`() throws {
         try F.run { fixture in
             let host = fixture.host
