@@ -94,19 +94,18 @@ package final class GroupTail: Sendable {
     }
 
     /// Forgets what the nodes of the host have in layers.
-    package func drop(upTo lsn: LSN) {
+    /// - Returns: frees the memory. That takes tens of milliseconds, so call it without the host's lock.
+    package func drop(upTo lsn: LSN) -> @Sendable () -> Void {
         state.withLock { state in
             state.dropped = max(state.dropped, lsn)
-            for (end, part) in state.sealed where end <= lsn.value {
-                state.sealed[end] = nil
-                state.opened[end] = nil
-                state.bytes -= part.weight
-            }
-            // Releases their capacity.
-            if state.sealed.isEmpty { (state.sealed, state.opened) = ([:], [:]) }
-            state.index.drop(through: lsn)
             // A node that was down may come back with a floor below this; it starts the index over.
             state.indexedFrom = max(state.indexedFrom, lsn)
+            guard state.sealed.keys.contains(where: { $0 <= lsn.value }) else { return {} }
+            let (sealed, opened, index) = (state.sealed, state.opened, state.index)
+            state.sealed = sealed.filter { $0.key > lsn.value }
+            state.opened = opened.filter { $0.key > lsn.value }
+            state.bytes = state.sealed.values.reduce(0) { $0 + $1.weight }
+            return { withExtendedLifetime((sealed, opened)) { index.drop(through: lsn) } }
         }
     }
 

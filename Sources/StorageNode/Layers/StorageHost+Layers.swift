@@ -269,7 +269,7 @@ extension StorageHost {
     /// or is cut off may take long enough to fill memory, so it is ignored and later reads the payloads from its
     /// journal. If all members need a copy, as after a zone's outage, everything known to be history is dropped.
     func dropTail(_ key: GroupKey) {
-        state.withLock { state in
+        let free = state.withLock { state -> (@Sendable () -> Void)? in
             let members = state.nodes.compactMap { node -> HostedSegment? in
                 let id = key.segment(on: node)
                 // A node that is still replaying may not know yet that it is a member.
@@ -281,9 +281,11 @@ extension StorageHost {
             let settled = members.filter(\.keepsItsLayers)
             let ready = settled.filter { state.hears($0.id.node) }
             let floors = (ready.isEmpty ? settled : ready).map(\.machine.floor.lsn)
+            guard let end = floors.min() ?? members.map(\.machine.knownVDL).min() else { return nil }
             // Under the lock, so that a copy that ends now sees the drop.
-            if let end = floors.min() ?? members.map(\.machine.knownVDL).min() { state.tails[key]?.drop(upTo: end) }
+            return state.tails[key]?.drop(upTo: end)
         }
+        free?()
     }
 }
 

@@ -83,12 +83,17 @@ import VolumeModel
         #expect(ends(try index(from: 0, upTo: 90), after: 0) == headers.dropLast().map(\.end))
     }
 
-    @Test func `a node that comes back with an old floor finds what was dropped`() throws {
+    /// - Parameter isFreedLate: the memory of the dropped parts is freed after the node has read them again
+    @Test(arguments: [false, true])
+    func `a node that comes back with an old floor finds what was dropped`(isFreedLate: Bool) throws {
         _ = try index(from: 0)
         let payloads = headers.map { tail.payload($0)! }
-        tail.drop(upTo: LSN(50))
+        let free = tail.drop(upTo: LSN(50))
+        #expect(headers.map { tail.payload($0) != nil } == headers.map { $0.end > LSN(50) })
+        if !isFreedLate { free() }
         for (header, payload) in zip(headers, payloads) { tail.add(header, payload) }
         let index = try index(from: 20)
+        if isFreedLate { free() }
         #expect(ends(index, after: 20) == after(20).map(\.end))
     }
 
@@ -102,7 +107,7 @@ import VolumeModel
     @Test func `adding a part reports whether the tail was empty`() {
         let payload = tail.payload(headers[0])!
         #expect(!tail.add(headers[0], payload))
-        tail.drop(upTo: LSN(100))
+        tail.drop(upTo: LSN(100))()
         #expect(tail.add(headers[0], payload))
         #expect(!tail.add(headers[1], payload))
     }
