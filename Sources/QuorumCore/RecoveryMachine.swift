@@ -61,7 +61,8 @@ public struct RecoveryMachine: Sendable {
     /// All groups before this index have the quorum that the phase waits for. A large volume has thousands, and an
     /// answer rechecks only its own group.
     var settled = 0
-    var hints: [GroupPlacement]
+    /// Where group 0 is looked for.
+    let nodes: [NodeID]
     /// What the takeover is blocked by, if anything.
     public private(set) var obstacle: RecoveryObstacle?
     /// Counts the ticks.
@@ -93,17 +94,15 @@ public struct RecoveryMachine: Sendable {
     /// - Parameters:
     ///   - claimant: a fresh random number
     ///   - lal: the log allocation limit, at least that of every writer before
-    ///   - hints: where the groups are thought to be; group 0 must be among them. Only addresses: nodes that have
-    ///     nothing of a group, and groups that group 0 does not know, have no influence.
+    ///   - nodes: where to look for group 0, which names the other groups. Nodes that do not have it have no influence.
     public init(
-        volume: VolumeID, epoch: VolumeEpoch, claimant: UInt64, lal: Int, hints: [GroupPlacement],
-        rules: SafetyRules = .all
+        volume: VolumeID, epoch: VolumeEpoch, claimant: UInt64, lal: Int, nodes: [NodeID], rules: SafetyRules = .all
     ) {
         self.volume = volume
         self.epoch = epoch
         self.claimant = claimant
         self.lal = lal
-        self.hints = hints
+        self.nodes = nodes
         self.rules = rules
         groups = [RecoveringGroup(group: .namespace)]
     }
@@ -122,7 +121,7 @@ public struct RecoveryMachine: Sendable {
 
     public mutating func start() -> [RecoveryAction] {
         var actions: [RecoveryAction] = []
-        ask(0, hints.first { $0.group == .namespace }?.nodes ?? [], into: &actions)
+        ask(0, nodes, into: &actions)
         return actions
     }
 
@@ -267,8 +266,7 @@ public struct RecoveryMachine: Sendable {
             if place == groups.count || groups[place].group != placement.group {
                 groups.insert(RecoveringGroup(group: placement.group), at: place)
             }
-            let hint = hints.first { $0.group == placement.group }?.nodes ?? []
-            ask(place, placement.nodes + hint.filter { !placement.nodes.contains($0) }, into: &actions)
+            ask(place, placement.nodes, into: &actions)
         }
     }
 

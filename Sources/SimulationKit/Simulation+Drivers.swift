@@ -24,7 +24,7 @@ extension Simulation {
         totals.attempts += 1
         var recovery = RecoveryMachine(
             volume: Self.volume, epoch: epoch, claimant: random.next(), lal: Self.lal,
-            hints: [GroupPlacement(group: .namespace, nodes: nodes.map(\.id))], rules: options.rules)
+            nodes: nodes.map(\.id), rules: options.rules)
         let actions = recovery.start()
         driver.recovery = recovery
         driver.hasDecided = false

@@ -58,8 +58,7 @@ extension [WriterAction] {
     func `a takeover creates a segment only after new promises, and on the same connection`(isBroken: Bool) {
         var fleet = Fleet(members: sixNodes.suffix(4))
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100,
-            hints: [GroupPlacement(group: .namespace, nodes: sixNodes)])
+            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, nodes: sixNodes)
         func claim(_ nodes: some Sequence<NodeID>) {
             for node in nodes {
                 for reply in fleet.tell(node, .claim(machine.epoch, claimant: 7)) {

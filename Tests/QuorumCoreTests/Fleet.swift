@@ -79,7 +79,7 @@ struct Fleet {
     ) -> (volume: RecoveredVolume?, log: [RecoveryAction]) {
         var machine = RecoveryMachine(
             volume: VolumeID(1), epoch: VolumeEpoch(epoch), claimant: claimant, lal: 100,
-            hints: [GroupPlacement(group: .namespace, nodes: sixNodes)], rules: rules)
+            nodes: sixNodes, rules: rules)
         var queue = machine.start()
         var log: [RecoveryAction] = []
         for _ in 0..<rounds {

@@ -230,8 +230,7 @@ import VolumeModel
 
     @Test func `a report of a membership without nodes is no quorum`() {
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100,
-            hints: [GroupPlacement(group: .namespace, nodes: sixNodes)])
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100, nodes: sixNodes)
         _ = machine.start()
         let report = SegmentReport(
             promised: VolumeEpoch(2), claimant: 7,
@@ -257,8 +256,7 @@ import VolumeModel
                     tail: Floor(), headers: holds, lost: lost))
         }
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100,
-            hints: [GroupPlacement(group: .namespace, nodes: sixNodes)])
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100, nodes: sixNodes)
         _ = machine.start()
         for node in sixNodes[2...3] { _ = machine.replied(group: .namespace, node: node, report(lost: [part])) }
         for node in [spareNode, sixNodes[4]] { _ = machine.replied(group: .namespace, node: node, report()) }
@@ -350,7 +348,7 @@ import VolumeModel
                     tail: Floor(), headers: []))
         }
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(4), claimant: 7, lal: 100, hints: Array(placements.prefix(1)))
+            volume: VolumeID(1), epoch: VolumeEpoch(4), claimant: 7, lal: 100, nodes: placements[0].nodes)
         #expect(machine.start().count == 6)
         for node in sixNodes[1...3] {
             #expect(machine.replied(group: .namespace, node: node, report(1, groups: 1)) == [])
@@ -371,7 +369,7 @@ import VolumeModel
         let map = (0..<13_107).map { GroupPlacement(group: GroupID(UInt32($0)), nodes: sixNodes) }
         let membership = Membership(epoch: MembershipEpoch(1), sets: [sixNodes])
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, hints: Array(map.prefix(1)))
+            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, nodes: map[0].nodes)
         var actions = machine.start()
         var (next, taken): (Int, RecoveredVolume?) = (0, nil)
         while next < actions.count {
@@ -405,7 +403,7 @@ import VolumeModel
                     complete: .zero, tail: Floor(), headers: []))
         }
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, hints: Array(map.prefix(1)))
+            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, nodes: map[0].nodes)
         _ = machine.start()
         for node in sixNodes.prefix(4) { _ = machine.replied(group: .namespace, node: node, report(sixNodes)) }
         _ = machine.replied(group: .namespace, node: sixNodes[4], report(next, revision: 2))
@@ -415,15 +413,11 @@ import VolumeModel
         #expect(installs.count == 12, "all six of both groups")
     }
 
-    @Test func `hints only locate nodes and do not define groups or membership`() throws {
+    @Test func `the nodes that are asked first do not define the membership`() throws {
         var (fleet, _) = try begun()
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100,
-            hints: [
-                GroupPlacement(group: .namespace, nodes: [sixNodes[0], spareNode]),
-                GroupPlacement(group: GroupID(9), nodes: [spareNode]),
-            ])
-        #expect(machine.start().count == 2, "group 9 may not exist")
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100, nodes: [sixNodes[0], spareNode])
+        #expect(machine.start().count == 2)
         #expect(machine.replied(group: .namespace, node: spareNode, .refused(.noSegment)) == [])
         let answers = fleet.tell(sixNodes[0], .claim(VolumeEpoch(2), claimant: 7))
         let more = machine.replied(group: .namespace, node: sixNodes[0], answers[0])

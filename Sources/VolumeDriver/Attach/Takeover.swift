@@ -38,7 +38,6 @@ extension VolumeDriver {
         }
         let held = core.withLock { $0.epoch }
         var epoch = held.next
-        let hints = [GroupPlacement(group: .namespace, nodes: transport.nodes)]
         let started = bx_monotonic_ns()
         var lastProgress = started
         func checkIsWanted() throws {
@@ -49,7 +48,7 @@ extension VolumeDriver {
             try checkIsWanted()
             var machine = RecoveryMachine(
                 volume: configuration.volume, epoch: epoch, claimant: UInt64.random(in: 1...UInt64.max),
-                lal: configuration.allocationLimit, hints: hints)
+                lal: configuration.allocationLimit, nodes: transport.nodes)
             var payloads: [BatchHeader: ByteBuffer] = [:]
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
