@@ -20,6 +20,8 @@ from workloads import Load, Workload
 
 KINDS = {"tpcb": "tpcb-like", "select": "select-only"}
 CONNECT_SECONDS_MAX = 30
+ACCOUNTS_PER_BRANCH = 100_000
+ACCOUNTS_PER_PAGE = 61  # as pgbench loads them; later pages are packed similarly
 _VARIABLES = {"host": "PGHOST", "port": "PGPORT", "user": "PGUSER", "password": "PGPASSWORD", "dbname": "PGDATABASE"}
 
 
@@ -118,8 +120,7 @@ class Pgbench(Workload):
         with server.connector()() as connection:
             connection.rows("CHECKPOINT")
             if options.full_pages == "settled":
-                # pgbench loads 61 rows per page, and later pages are packed similarly.
-                connection.rows("UPDATE pgbench_accounts SET abalance = abalance WHERE aid % 61 = 0")
+                connection.rows(f"UPDATE pgbench_accounts SET abalance = abalance WHERE aid % {ACCOUNTS_PER_PAGE} = 0")
                 if connection.value("SHOW full_page_writes") == "off":
                     # No full pages are logged here. Flush the updated pages so they do not count towards the load.
                     connection.rows("CHECKPOINT")
@@ -144,6 +145,25 @@ class Pgbench(Workload):
             if not connection.rows("SELECT 1 FROM pg_extension WHERE extname = 'pg_prewarm'"):
                 connection.rows("CREATE EXTENSION pg_prewarm")
             connection.rows("SELECT pg_prewarm('pgbench_accounts', 'read'), pg_prewarm('pgbench_accounts_pkey', 'read')")
+
+    def age(self, server, updates):
+        """Runs TPC-B until each page of accounts has had about this many `updates`. Commits are not waited for."""
+        accounts = self.scale * ACCOUNTS_PER_BRANCH
+        pages = accounts // ACCOUNTS_PER_PAGE
+        with server.connector()() as connection:
+            connection.rows("SET synchronous_commit = off")
+            for done in range(updates):
+                say(f"{server.name}: update {done + 1}/{updates} of each page")
+                connection.rows(f"""DO $$ DECLARE a int; t int; b int; d int; BEGIN FOR n IN 1..{pages} LOOP
+                    a := 1 + floor(random() * {accounts}); t := 1 + floor(random() * {10 * self.scale});
+                    b := 1 + floor(random() * {self.scale}); d := random() * 10000 - 5000;
+                    UPDATE pgbench_accounts SET abalance = abalance + d WHERE aid = a;
+                    UPDATE pgbench_tellers SET tbalance = tbalance + d WHERE tid = t;
+                    UPDATE pgbench_branches SET bbalance = bbalance + d WHERE bid = b;
+                    INSERT INTO pgbench_history VALUES (t, b, a, d, now());
+                    COMMIT; END LOOP; END $$""")
+                self.committed[server.name] += pages
+            connection.rows("CHECKPOINT")
 
     def size(self, server):
         """The size of the database in bytes."""

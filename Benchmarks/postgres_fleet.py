@@ -49,6 +49,8 @@ class PostgresFleet(Fleet):
         add("--larger-slice", type=count, default=parts.CHECKPOINT_SECONDS, metavar="SECONDS",
             help="slice length for `larger` (30); use a multiple of the checkpoint interval, 30")
         add("--larger-clients", type=count, default=16, metavar="N", help="clients for `larger` and `capped` (16)")
+        add("--age", type=count, metavar="UPDATES",
+            help="before `capped`, update each page this often in Borealis, so that its versions lie in many layers")
         add("--attaches", type=count, default=3, metavar="N", help="attaches per volume size (3)")
         add("--attach-small-scale", type=count, default=2, metavar="SCALE", help="scale of the small volume to attach (2)")
         add("--attach-gb", type=float, metavar="GB",
@@ -113,6 +115,9 @@ class PostgresFleet(Fleet):
             if "crash" in options.only:
                 results["crash"] = parts.crash(self.only(self.crash), workload, options)
             if "capped" in options.only:
+                if options.age:
+                    for system in self.only(("compact", "zones")):
+                        workload.age(system.server, options.age)
                 say("restarting with half of the data in the local cache")
                 self.cap_caches(int(options.scale * SCALE_BYTES / 2))
                 results["capped"] = parts.capped(self.only(self.crash), workload, options)
