@@ -46,8 +46,8 @@ public struct PlainChunk: Sendable {
 /// Entries must come in order. A block's versions stay in one chunk unless they alone are longer than a chunk.
 public struct Chunker {
     /// A chunk with this many blocks is already cut at this length. Random updates leave small entries in many deltas,
-    /// and a read has to decrypt and decompress a chunk of each.
-    private static let early = (blocks: 32, bytes: PlainChunk.target / 4)
+    /// and a read has to decrypt and decompress a chunk of each. Whole blocks fill a chunk before it has this many.
+    private static let early = (blocks: 8, bytes: PlainChunk.target / 4)
 
     private let kind: ChunkKind
     private var first: BlockKey?

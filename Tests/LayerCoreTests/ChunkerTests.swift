@@ -21,7 +21,8 @@ import VolumeModel
 
     @Test func `small changes to many blocks make short chunks`() throws {
         #expect(try firstChunk(bytes: 128, versions: 1) == 14_080)
-        #expect(try firstChunk(bytes: 1024, versions: 1) == 32 * 1024)
+        #expect(try firstChunk(bytes: 1024, versions: 1) == 14 * 1024)
+        #expect(try firstChunk(bytes: 1024, versions: 3) == 8 * 3 * 1024)
     }
 
     @Test func `whole blocks and many versions of few blocks make long chunks`() throws {
