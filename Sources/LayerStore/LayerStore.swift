@@ -232,7 +232,8 @@ package final class LayerStore: Sendable {
     func chunk(_ file: LayerFile, _ index: Int) throws(LayerStoreError) -> ByteBuffer {
         let key = cacheKey(file, index)
         if file.damage == nil, let bytes = cache.chunks[key] { return bytes }
-        let bytes = try file.chunk(index)
+        let opened = try cache.files.file(store: cacheNumber, layer: file.number, open: file.open)
+        let bytes = try file.chunk(index, from: opened)
         cache.chunks.insert(bytes, for: key, bytes: bytes.storageCapacity)
         return bytes
     }

@@ -174,6 +174,7 @@ extension StorageHost {
             if ticks % 10 == 0 {
                 retryDevice()
                 endIdleExports()
+                cache.files.closeAll()
                 // If this fails, the next rotation reports the error.
                 try? device.withLock { $0.failure == nil ? $0.journal.preparation : nil }?()
             }

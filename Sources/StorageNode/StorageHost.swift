@@ -69,7 +69,7 @@ package final class StorageHost: Sendable {
         self.logger = logger
         // Many threads, each with an arena that never shrinks, would make a quiet process look large.
         bx_limit_malloc_arenas(2)
-        cache = ChunkCache(bytesMax: 64 << 20)
+        cache = ChunkCache(bytesMax: 64 << 20, filesMax: 256)
         let end = JournalEnd(path: configuration.directory + "/journal-end", logger: logger)
         device = Mutex(
             Device(

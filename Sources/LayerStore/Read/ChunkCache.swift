@@ -18,9 +18,12 @@ package final class ChunkCache: Sendable {
     /// Decrypted and decompressed.
     let chunks: LRUCache<Key, ByteBuffer>
     let filters: LRUCache<Key, KeyFilter>
+    package let files: OpenLayers
     private let stores = Atomic<UInt64>(0)
 
-    package init(bytesMax: Int) {
+    /// - Parameter filesMax: how many `files` may stay open
+    package init(bytesMax: Int, filesMax: Int = 0) {
+        files = OpenLayers(filesMax: filesMax)
         filters = LRUCache(bytesMax: bytesMax / 4)
         chunks = LRUCache(bytesMax: bytesMax - bytesMax / 4)
     }
@@ -31,6 +34,9 @@ package final class ChunkCache: Sendable {
     /// A number that no other store of this cache has.
     func register() -> UInt64 { stores.add(1, ordering: .relaxed).newValue }
 
-    /// Frees the chunks of a layer that is damaged or gone. Its filters age out: no other layer gets its number.
-    func forget(store: UInt64, layer: UInt32) { chunks.removeAll { $0.store == store && $0.layer == layer } }
+    /// Lets go of a layer that is damaged or gone. Its filters age out: no other layer gets its number.
+    func forget(store: UInt64, layer: UInt32) {
+        chunks.removeAll { $0.store == store && $0.layer == layer }
+        files.close(store: store, layer: layer)
+    }
 }

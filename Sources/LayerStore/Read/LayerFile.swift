@@ -8,9 +8,8 @@ internal import VolumeModel
 
 /// A layer in use: its sparse index in memory (32 bytes a chunk), its chunks on disk.
 ///
-/// The file is opened for each chunk, which costs little beside authenticating it: a node has some 10,000 layers a TiB,
-/// and a process cannot have descriptors for all. Only a file about to be unlinked stays open, for its remaining
-/// readers.
+/// It holds no descriptor: a node has some 10,000 layers a TiB, and a process cannot have descriptors for all. Only a
+/// file about to be unlinked stays open, for its remaining readers.
 final class LayerFile: Sendable {
     /// The segment that the layer was written for: a clone begins with links to files of its source.
     let identity: SegmentID
@@ -122,18 +121,19 @@ final class LayerFile: Sendable {
     func quarantine(_ what: String) { trouble.withLock { $0 = $0 ?? what } }
 
     /// Reads and opens a chunk. Throws `damaged` if it does not authenticate or cannot be read, and `shortage`.
-    func chunk(_ index: Int) throws(LayerStoreError) -> ByteBuffer {
-        guard let plain = try storedChunk(index).expanded else {
+    /// - Parameter file: from `open`; nil opens the file for this chunk
+    func chunk(_ index: Int, from file: StoreFile? = nil) throws(LayerStoreError) -> ByteBuffer {
+        guard let plain = try storedChunk(index, from: file).expanded else {
             throw .damaged(layer: number, chunk: UInt32(index), what: "decompression failed")
         }
         return plain
     }
 
     /// Like `chunk`, but without decompressing.
-    func storedChunk(_ index: Int) throws(LayerStoreError) -> StoredChunk {
+    func storedChunk(_ index: Int, from opened: StoreFile? = nil) throws(LayerStoreError) -> StoredChunk {
         if let what = damage { throw .damaged(layer: number, chunk: nil, what: what) }
-        guard let directory, let sealer else { throw .damaged(layer: number, chunk: nil, what: "not open") }
-        let (file, row) = (try open(in: directory), rows[index])
+        let file = if let opened { opened } else { try open() }
+        let row = rows[index]
         let sealed: ByteBuffer?
         do throws(LayerStoreError) {
             sealed = try file.read(at: row.offset, count: Int(row.length))
@@ -142,7 +142,7 @@ final class LayerFile: Sendable {
             throw .damaged(layer: number, chunk: UInt32(index), what: "\(error)")
         }
         guard let sealed,
-            let plain = sealer.open(
+            let plain = sealer?.open(
                 sealed, nonce: Sealer.Nonce(number, UInt64(index)),
                 context: LayerFormat.context(identity, layer: number, chunk: UInt32(index)))
         else { throw .damaged(layer: number, chunk: UInt32(index), what: "authentication failed") }
@@ -150,7 +150,7 @@ final class LayerFile: Sendable {
             kind: row.kind, first: row.first, flags: row.flags, bytes: plain)
     }
 
-    func forgetPages() { if let directory { try? open(in: directory).forgetPages() } }
+    func forgetPages() { try? open().forgetPages() }
 
     /// To be called before the file is unlinked.
     /// - Returns: false if no descriptor is available, in which case unlinking would break remaining readers
@@ -163,7 +163,9 @@ final class LayerFile: Sendable {
         } catch { return error.shortageErrno == nil }
     }
 
-    private func open(in directory: StoreDirectory) throws(LayerStoreError) -> StoreFile {
+    /// Throws `damaged` and `shortage`.
+    func open() throws(LayerStoreError) -> StoreFile {
+        guard let directory else { throw .damaged(layer: number, chunk: nil, what: damage ?? "not open") }
         // Try the path before `keptOpen`, because the file may be unlinked in between. Names are never reused.
         do { return try directory.open(name) } catch {
             if let kept = keptOpen.withLock({ $0 }) { return kept }

@@ -217,12 +217,20 @@ private typealias F = HostFixture
             fixture.install([F.a1], on: F.a1)
             let end = try fixture.append(10, after: .zero, to: [F.a1])
             try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
-            let files = FileManager.default
-            let open = try files.contentsOfDirectory(atPath: "/proc/self/fd").compactMap {
-                try? files.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")
+            func openLayers() throws -> Int {
+                let files = FileManager.default
+                let open = try files.contentsOfDirectory(atPath: "/proc/self/fd").compactMap {
+                    try? files.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")
+                }
+                return open.count { $0.hasPrefix(fixture.layers(of: F.a1) + "/layer-") }
             }
             // The last one may not be closed yet.
-            #expect(open.count { $0.hasPrefix(fixture.layers(of: F.a1) + "/layer-") } <= 1)
+            #expect(try openLayers() <= 1)
+            _ = try fixture.host.answer(
+                .blocks(
+                    volume: F.volume, group: fixture.group, node: F.a1, file: FileID(1), first: 0, count: 1, at: end,
+                    complete: end))
+            try fixture.wait { try openLayers() == 0 }
         }
     }
 
