@@ -229,12 +229,13 @@ package final class LayerStore: Sendable {
     // MARK: - Chunks
 
     /// An opened chunk, from the cache or from disk.
-    func chunk(_ file: LayerFile, _ index: Int) throws(LayerStoreError) -> ByteBuffer {
+    /// - Parameter isKept: whether a chunk from disk enters the cache
+    func chunk(_ file: LayerFile, _ index: Int, isKept: Bool = true) throws(LayerStoreError) -> ByteBuffer {
         let key = cacheKey(file, index)
         if file.damage == nil, let bytes = cache.chunks[key] { return bytes }
         let opened = try cache.files.file(store: cacheNumber, layer: file.number, open: file.open)
         let bytes = try file.chunk(index, from: opened)
-        cache.chunks.insert(bytes, for: key, bytes: bytes.storageCapacity)
+        if isKept { cache.chunks.insert(bytes, for: key, bytes: bytes.storageCapacity) }
         return bytes
     }
 

@@ -8,15 +8,21 @@ internal import VolumeModel
 struct StoreReader: LayerReader {
     typealias File = LayerFile
 
+    /// The blocks in a page of InnoDB, which has the larger pages.
+    private static let pageBlocks: UInt64 = 2
+
     let store: LayerStore
 
     func scan(_ live: LiveLayer, _ keys: ClosedRange<BlockKey>, _ body: (BlockEntry) -> Void) throws {
         try live.checkWhole()
+        // Engines fetch single pages only at random. Their chunks would displace those that scans are about to reuse.
+        let (first, last) = (keys.lowerBound, keys.upperBound)
+        let isScan = first.file != last.file || last.block - first.block >= Self.pageBlocks
         for index in live.file.entryChunks(keys) {
             let key = store.cacheKey(live.file, index)
             let filter = store.cache.filters[key]
             guard filter?.mayContain(keys) ?? true else { continue }
-            let chunk = try store.chunk(live.file, index)
+            let chunk = try store.chunk(live.file, index, isKept: isScan)
             try checked(live, index) { () throws(LayerCoreError) in
                 var isFound = false
                 try BlockEntry.scan(chunk, keys) { entry in
