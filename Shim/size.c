@@ -87,7 +87,29 @@ static int resize(int fd, struct bx_fd *file, off_t size, bool may_shrink) {
     return status;
 }
 
-int bx_set_size(int fd, struct bx_fd *file, off_t size) { return resize(fd, file, size, true); }
+// About how much of the cache one step of a truncation frees.
+#define SHRINK_BYTES (8 << 20)
+
+// The size after the next step towards `size`: whole extents, and so whole pages of any engine. Holes cost nothing, so
+// a sparse file shrinks in longer steps.
+static off_t next_size(int fd, off_t size) {
+    struct statx found;
+    if (size < 0 || statx(fd, "", AT_EMPTY_PATH, STATX_SIZE | STATX_BLOCKS, &found) != 0) return size;
+    const uint64_t steps = found.stx_blocks * 512 / SHRINK_BYTES;
+    if (steps < 2) return size;
+    const off_t next = (off_t)((found.stx_size - found.stx_size / steps) / BX_EXTENT_BYTES * BX_EXTENT_BYTES);
+    return next > size && (uint64_t)next < found.stx_size ? next : size;
+}
+
+// Freeing a GiB takes the kernel up to half a second, and no later entry can become durable meanwhile. So a long file
+// shrinks in steps, between which commits go on. A crash may leave it at any of those sizes.
+int bx_set_size(int fd, struct bx_fd *file, off_t size) {
+    for (;;) {
+        const off_t next = next_size(fd, size);
+        if (resize(fd, file, next, true) != 0) return -1;
+        if (next == size) return 0;
+    }
+}
 
 static int truncate_descriptor(int fd, off_t size) {
     struct bx_fd *file = bx_file_at(fd);

@@ -97,6 +97,22 @@ static void check_repeated_write(int flags) {
     MUST(close(fd) == 0 && unlink("repeated") == 0);
 }
 
+// A long file shrinks in several entries. The mirror checks what is left of it.
+static void check_long_truncation(void) {
+    const volatile bx_ring *ring = map_ring();
+    const int fd = open("long", O_RDWR | O_CREAT, 0600);
+    for (off_t at = 0; at < 26 << 20; at += sizeof page) MUST(pwrite(fd, page, sizeof page, at) == sizeof page);
+    FAILS(ftruncate(fd, -1) < 0, EINVAL);
+    MUST(size_of("long") >= 26 << 20);
+    const uint64_t start = ring->tail;
+    MUST(ftruncate(fd, size_of("long") - 5) == 0);
+    const uint64_t middle = ring->tail;
+    MUST(ftruncate(fd, 5000) == 0 && size_of("long") == 5000);
+    // A mount makes no entries, and an evicted file has little to free.
+    if (middle > start && !getenv("IS_EVICTING")) MUST(ring->tail - middle > middle - start);
+    close(fd);
+}
+
 static void check_renamed_working_directory(void) {
     MUST(mkdir("before", 0700) == 0 && chdir("before") == 0);
     MUST(rename("../before", "../after") == 0 && mkdir("../before", 0700) == 0);
@@ -291,6 +307,7 @@ int main(int count, char **arguments) {
     FAILS(pwrite(fd, "far", 3, 1ll << 45) < 0, EFBIG);
     MUST(fsync(fd) == 0 && fdatasync(fd) == 0 && syncfs(fd) == 0 && sync_file_range(fd, 0, 0, 2) == 0);
 
+    check_long_truncation();
     check_repeated_write(0);
     check_repeated_write(O_APPEND);
     check_writes_amid_seeks();
