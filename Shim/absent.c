@@ -75,13 +75,14 @@ void bx_pin(struct bx_fd *file) {
     if (slot) pin(slot);
 }
 
-// Consecutive calls within an extent count once, so that a scan weighs no more than a single lookup.
+// Consecutive calls within an extent count once, so that a scan weighs no more than a single lookup. They count again
+// once the count has aged to zero, or a descriptor that never leaves its extent would make it look unused.
 void bx_note_use(struct bx_fd *file, off_t offset) {
     const uint32_t extent = (uint32_t)(offset / BX_EXTENT_BYTES) + 1;
-    if (bx_load(&file->last_extent) == extent) return;
-    bx_store(&file->last_extent, extent);
     uint8_t *usage = &bx.usage[bx_usage_index(file->inode, (uint64_t)offset)];
     const uint8_t count = bx_load(usage);
+    if (count > 0 && bx_load(&file->last_extent) == extent) return;
+    bx_store(&file->last_extent, extent);
     if (count < UINT8_MAX) bx_store(usage, count + 1);
 }
 

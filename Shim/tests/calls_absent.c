@@ -194,6 +194,20 @@ static void check_regrowth(void) {
     for (size_t i = 0; i < 1 << 20; i++) MUST(other[i] == (i < 5000 ? mapped_at(i) : 0));
 }
 
+// Reads that stay in one extent count once, and again after the driver has aged the count to zero.
+static void check_usage(void) {
+    struct stat st, shared;
+    const int fd = open("mapped", O_RDONLY), ring_fd = open(getenv("BOREALIS_RING"), O_RDWR);
+    MUST(fstat(fd, &st) == 0 && fstat(ring_fd, &shared) == 0);
+    bx_ring *ring = mmap(NULL, (size_t)shared.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, ring_fd, 0);
+    MUST(ring != MAP_FAILED);
+    volatile uint8_t *count = (uint8_t *)ring + ring->usage_offset + bx_usage_index(st.st_ino, 0);
+    for (int lap = 0; lap < 2; lap++) {
+        *count = 0;
+        MUST(pread(fd, page, 1, 0) == 1 && pread(fd, page, 1, 50000) == 1 && *count == 1);
+    }
+}
+
 // A command's file is fetched only if it is named and is a log file.
 static void check_commands(void) {
     struct stat st;
@@ -256,7 +270,7 @@ bool check_absent_blocks(const char *option) {
                   {"--full", check_full_disk}, {"--killed", check_killed_fetches}, {"--tampered", check_tampering},
                   {"--removed", check_removal}, {"--turns", check_turns}, {"--vfork", check_vfork},
                   {"--closed", check_closed_companion}, {"--heir", check_heir}, {"--worn", check_bad_block},
-                  {"--replayed", check_replay}};
+                  {"--replayed", check_replay}, {"--used", check_usage}};
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
         if (strcmp(option, checks[i].option)) continue;
         checks[i].check();

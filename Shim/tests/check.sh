@@ -150,7 +150,7 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     on_holes -- env IS_RANDOM=1 "$out/calls" --turns 2>&1 | grep 'status 0, 0 problems.* hints 0,' || return 1
     on_holes --local-mode -- "$out/calls" --tampered && on_holes --local-mode -- "$out/calls" --worn || return 1
     fresh nobody outside && on_holes --local-mode -- env HEIR="$work/outside/heir" "$out/calls" --heir || return 1
-    on_holes --local-mode -- "$out/calls" --replayed || return 1
+    on_holes --local-mode -- "$out/calls" --replayed && on_holes -- "$out/calls" --used || return 1
     on_holes -- "$out/calls" --vfork && on_holes -- "$out/calls" --closed || return 1
     on_holes --local-mode -- "$out/calls" --removed && on_holes --local-mode -- env IS_WHOLE=1 "$out/calls" --removed || return 1
     # Absent blocks are copied even by a program that skips holes or reads them from standard input.
