@@ -59,28 +59,39 @@ extension VolumeDriver {
     /// the volume's copy would take a reader back.
     func mayBeSequence(_ file: Ring.File) -> Bool { configuration.replayed != nil && file.size <= BX_BLOCK }
 
-    /// What a fetch of these chunks would get now, by their offsets.
-    func volumeCopies(of chunks: [UInt64], in file: FileID) throws -> [UInt64: [UInt8]] {
-        var copies: [UInt64: [UInt8]] = [:]
-        for offset in chunks where !keeper.isStopping {
-            var copy = [UInt8](repeating: 0, count: Int(BX_FETCH_BYTES))
-            try copy.withUnsafeMutableBytes { try read(file, offset: offset, into: $0, patience: 0) }
-            copies[offset] = copy
+    /// What a fetch of a chunk would get now.
+    struct VolumeCopy {
+        var bytes = [UInt8](repeating: 0, count: Int(BX_FETCH_BYTES))
+        /// The blocks that may not have been read.
+        var skipped: UInt16
+    }
+
+    /// Reads a chunk from its first present block to its last. After random reads, that is often a single one.
+    func volumeCopy(of chunk: UInt64, in file: FileID, absent: UInt16) throws -> VolumeCopy {
+        var copy = VolumeCopy(skipped: absent)
+        let (present, blockBytes) = (~absent, Int(BX_BLOCK))
+        guard present != 0 else { return copy }
+        let start = present.trailingZeroBitCount * blockBytes
+        let end = (UInt16.bitWidth - present.leadingZeroBitCount) * blockBytes
+        try copy.bytes[start..<end].withUnsafeMutableBytes {
+            try read(file, offset: chunk + UInt64(start), into: $0, patience: 0)
         }
-        return copies
+        return copy
     }
 
     /// The blocks of a locked chunk that match the volume's copy or are already absent.
-    func blocks(of fd: Int32, at offset: UInt64, absent: UInt16, matching copy: [UInt8]) -> [Range<UInt64>] {
+    func blocks(of fd: Int32, at offset: UInt64, absent: UInt16, matching copy: VolumeCopy) -> [Range<UInt64>] {
         let blockBytes = Int(BX_BLOCK)
         let mask = configuration.replayed?.versionMask
         var local = [UInt8](repeating: 0, count: mask?.count ?? blockBytes)
-        return stride(from: 0, to: copy.count, by: blockBytes).compactMap { at -> Range<UInt64>? in
+        return stride(from: 0, to: copy.bytes.count, by: blockBytes).compactMap { at -> Range<UInt64>? in
             let block = offset + UInt64(at)..<offset + UInt64(at + blockBytes)
-            if absent & bx_mask_of(block.lowerBound, block.upperBound) != 0 { return block }
-            guard pread(fd, &local, local.count, off_t(block.lowerBound)) == local.count else { return nil }
-            if let mask { return Self.isSameVersion(local, copy[at...], mask: mask) ? block : nil }
-            let difference = copy.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) }
+            let bit = bx_mask_of(block.lowerBound, block.upperBound)
+            if absent & bit != 0 { return block }
+            guard copy.skipped & bit == 0, pread(fd, &local, local.count, off_t(block.lowerBound)) == local.count
+            else { return nil }
+            if let mask { return Self.isSameVersion(local, copy.bytes[at...], mask: mask) ? block : nil }
+            let difference = copy.bytes.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) }
             return difference == 0 ? block : nil
         }
     }

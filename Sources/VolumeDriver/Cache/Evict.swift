@@ -129,7 +129,10 @@ extension VolumeDriver {
             sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: open.inode, offset: extent))
         }
         if let next { eviction.hand = .init(file: file.id, offset: next) }
-        let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
+        var copies: [UInt64: VolumeCopy] = [:]
+        for at in chunks where isMount && !keeper.isStopping {
+            copies[at] = try volumeCopy(of: at, in: file.id, absent: ring.absentBlocks(of: open, at: at))
+        }
         let freed = try ring.withFreeChunks(chunks, of: open) { locked -> UInt64 in
             guard !locked.isEmpty else { return 0 }
             // Writes need these locks too, so no later entry affects the chunks.
@@ -138,8 +141,8 @@ extension VolumeDriver {
             let spare = RangeSet(
                 locked.flatMap { at in
                     guard isMount else { return [at..<at + chunkBytes] }
-                    return blocks(
-                        of: fd, at: at, absent: ring.absentBlocks(of: open, at: at), matching: copies[at] ?? [])
+                    guard let copy = copies[at] else { return [] }
+                    return blocks(of: fd, at: at, absent: ring.absentBlocks(of: open, at: at), matching: copy)
                 })
             do throws(DriverError) {
                 guard !spare.isEmpty, try ring.evict(spare, from: open) else { return 0 }
