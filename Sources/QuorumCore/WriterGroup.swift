@@ -40,6 +40,10 @@ struct WriterGroup: Sendable {
         var isKnown = false
         /// Added by this writer and not yet heard from. Only such segments may be created.
         var isFresh = false
+        /// The group's end when it first answered on this connection. Earlier parts may never have reached it.
+        var missedUpTo = LSN.zero
+        /// The end of the last resend, if that left parts out.
+        var resentUpTo: LSN?
     }
 
     enum Outcome: Hashable, Sendable {
@@ -96,6 +100,7 @@ struct WriterGroup: Sendable {
     /// - Returns: whether a write quorum may have more now
     mutating func acknowledged(by node: NodeID, scl: LSN) -> Bool {
         guard let index = index(of: node) else { return false }
+        if !nodes[index].isKnown { nodes[index].missedUpTo = end }
         nodes[index].isKnown = true
         nodes[index].isFresh = false
         guard scl > nodes[index].scl else { return false }

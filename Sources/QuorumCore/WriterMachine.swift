@@ -11,7 +11,7 @@ public enum WriterAction: Hashable, Sendable {
     case install(GroupID, NodeID, Tenure)
     /// The same, for a segment that the node is to create if it has none.
     case create(GroupID, NodeID, Tenure)
-    /// Send the segment all of ``WriterMachine/undurable(group:node:)`` again.
+    /// Send the segment the parts from ``WriterMachine/resend(group:node:bytesMax:)``.
     case resend(GroupID, NodeID)
     /// Batches may name the group now.
     case opened(GroupID)
@@ -189,12 +189,35 @@ public struct WriterMachine: Sendable {
         return groups[place].nodes[index].scl
     }
 
-    /// Parts that are not durable and that the segment has not acknowledged, oldest first: what to send it on
-    /// reconnecting.
+    /// Parts that are not durable and that the segment has not acknowledged, oldest first.
     public func undurable(group: GroupID, node: NodeID) -> [BatchHeader] {
         guard let place = places[group], let scl = scl(of: group, on: node) else { return [] }
         let parts = groups[place].parts
         return Array(parts.suffix(from: parts.partition { $0.end <= scl }))
+    }
+
+    /// What to send a segment again: the oldest `undurable` parts that fit into `bytesMax` of payload, or else one.
+    public mutating func resend(group: GroupID, node: NodeID, bytesMax: Int) -> [BatchHeader] {
+        guard let place = places[group], let index = groups[place].index(of: node) else { return [] }
+        let all = undurable(group: group, node: node)
+        var bytes = 0
+        let fitting = all.prefix { part in
+            bytes += Int(part.payloadBytes)
+            return bytes <= bytesMax
+        }
+        let parts = all.prefix(max(1, fitting.count))
+        groups[place].nodes[index].resentUpTo = parts.count < all.count ? parts.last?.end : nil
+        return Array(parts)
+    }
+
+    /// Called after `acknowledged`. Once a reconnected segment has what was resent, it gets more of what it missed,
+    /// without waiting for a `tick`. A segment that is merely slow does not: it would only get duplicates.
+    public mutating func continueResending(group: GroupID, node: NodeID) -> [WriterAction] {
+        guard !isFenced, let place = places[group], let index = groups[place].index(of: node) else { return [] }
+        let member = groups[place].nodes[index]
+        guard let resent = member.resentUpTo, member.scl >= resent else { return [] }
+        groups[place].nodes[index].resentUpTo = nil
+        return member.scl < member.missedUpTo ? [.resend(group, node)] : []
     }
 
     func place(of group: GroupID) -> Int? { places[group] }

@@ -203,7 +203,7 @@ extension Simulation {
                 if diesMidway(driver, profile.deaths, in: 150) { return }
                 create(group, on: node, tenure, by: driver)
             case .resend(let group, let node):
-                for header in driver.writer?.undurable(group: group, node: node) ?? [] {
+                for header in driver.writer?.resend(group: group, node: node, bytesMax: .max) ?? [] {
                     append(header, to: node, by: driver)
                 }
             case .opened(let group):

@@ -180,7 +180,7 @@ package final class VolumeDriver: Sendable {
             if let vdl = core.writer?.acknowledged(group: id.group, node: id.node, epoch: epoch, scl: scl) {
                 durable = vdl
             }
-            return []
+            return core.writer?.continueResending(group: id.group, node: id.node) ?? []
         case .installed(let stamp, let scl):
             guard let (vdl, actions) = core.writer?.installed(group: id.group, node: id.node, stamp, scl: scl)
             else { return [] }
@@ -241,14 +241,12 @@ package final class VolumeDriver: Sendable {
     private func resend(_ group: GroupID, _ node: NodeID) {
         guard !transport.isCongested(node) else { return }
         let commands = core.withLock { core -> [SegmentCommand] in
-            guard let writer = core.writer, let membership = writer.membership(of: group) else { return [] }
-            let wanted = Set(writer.undurable(group: group, node: node).map(\.end))
-            var bytes = 0
+            guard let membership = core.writer?.membership(of: group),
+                let headers = core.writer?.resend(group: group, node: node, bytesMax: Self.resendBytesMax)
+            else { return [] }
+            let wanted = Set(headers.map(\.end))
             let parts = core.inFlight.flatMap { batch in
                 batch.parts.filter { $0.header.group == group && wanted.contains($0.header.end) }
-            }.prefix { part in
-                bytes += part.payload.readableBytes
-                return bytes <= Self.resendBytesMax || bytes == part.payload.readableBytes
             }
             let (segment, vdl) = (id(group, node), core.vdl)
             return parts.map { part in

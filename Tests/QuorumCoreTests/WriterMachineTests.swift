@@ -123,6 +123,29 @@ extension WriterMachine {
         #expect(machine.undurable(group: .namespace, node: sixNodes[5]).map(\.end) == [LSN(20), LSN(30)])
     }
 
+    @Test(arguments: [false, true])
+    func `a long resend goes on with each acknowledgement, unless the segment is only slow`(wasAway: Bool) {
+        var machine = writer()
+        let node = sixNodes[0]
+        func resend() -> [UInt64] { machine.resend(group: .namespace, node: node, bytesMax: 2).map(\.end.value) }
+        func acknowledge(_ scl: UInt64) -> [WriterAction] {
+            machine.acknowledge(0, scl, [node])
+            return machine.continueResending(group: .namespace, node: node)
+        }
+        #expect(acknowledge(0) == [])
+        if wasAway { machine.disconnected(group: .namespace, node: node) }
+        for end: UInt64 in [10, 20, 30, 40] { machine.append(end, 0) }
+        #expect(resend() == [10, 20])
+        #expect(acknowledge(10) == [])
+        #expect(acknowledge(20) == (wasAway ? [.resend(.namespace, node)] : []))
+        #expect(acknowledge(20) == [])
+        // These are sent on the new connection.
+        for end: UInt64 in [50, 60] { machine.append(end, 0) }
+        #expect(resend() == [30, 40])
+        #expect(acknowledge(40) == [])
+        #expect(machine.resend(group: .namespace, node: node, bytesMax: 0).map(\.end) == [LSN(50)])
+    }
+
     @Test func `a newer epoch fences the writer, and it announces nothing more`() {
         var machine = writer(epoch: 2)
         machine.append(10, 0)
