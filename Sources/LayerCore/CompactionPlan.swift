@@ -4,7 +4,8 @@ public import VolumeModel
 
 /// Sizes that decide when and how much is compacted; smaller in tests.
 ///
-/// Merging costs each copy a rewrite, and reads are rare while the cache is warm: so layers pile up for a while.
+/// Merging costs each copy a rewrite, and reads are rare while the cache is warm: so layers pile up for a while, unless
+/// reads suffer.
 public struct CompactionLimits: Hashable, Sendable {
     /// A cut makes delta layers of about this many payload bytes.
     public var deltaBytes: UInt64 = 32 << 20
@@ -12,8 +13,12 @@ public struct CompactionLimits: Hashable, Sendable {
     public var imageBytes: UInt64 = 128 << 20
     /// Deltas are merged when there are more than this.
     public var deltas = 24
-    /// With up to this many deltas, nothing is compacted while the writer is busy.
+    /// With up to this many deltas, only what reads need is compacted while the writer is busy.
     public var deltasWhileBusy = 48
+    /// If the read of a page opens more deltas than this, the others are *excess reads*.
+    public var deltasPerRead = 3
+    /// Merging this many bytes takes about as much CPU time as one excess read.
+    public var bytesPerExcessRead: UInt64 = 1 << 10
     /// The most deltas that one step merges.
     public var mergeWidth = 12
     /// No larger delta is made. A backup uploads a layer in one request, and S3 takes at most 5 GiB.
@@ -33,6 +38,9 @@ public struct CompactionLimits: Hashable, Sendable {
 /// deltas up to the target are dropped. Between rounds, small deltas are merged so that a read has few to look through.
 /// A round is due when deltas have become numerous or large, or delete much data, as when a table is dropped. An
 /// interrupted round resumes automatically, based on the images' `through`.
+///
+/// Even a few deltas are merged once excess reads have cost as much as the merge will. This is the break-even rule for
+/// renting or buying (Karlin et al., *Competitive Snoopy Caching*, 1988): it at most doubles the cost of the reads.
 ///
 /// No delta touches a dropped file's images again, so they are *tidied* when nothing else is due.
 public struct CompactionPlan: Sendable {
@@ -61,23 +69,25 @@ public struct CompactionPlan: Sendable {
     ///   - pins: older LSNs that must stay readable too
     ///   - force: start a round even if the deltas are few
     ///   - isWriterBusy: leave alone what can wait
+    ///   - excessReads: so far, less the cost of earlier merges; see `CompactionLimits.deltasPerRead`
     ///   - goneBytes: about how many bytes of the layers are of files that deltas up to an LSN remove or cut off
     ///   - isTouched: whether deltas hold anything for an image's keys in (after, through]
     ///   - isMostlyOld: whether most of an image is versions that only its `points` need
     public static func next(
         layers: [LayerDescriptor], horizon: LSN, pins: [LSN], limits: CompactionLimits, force: Bool = false,
-        isWriterBusy: Bool = false, goneBytes: (_ through: LSN) throws -> UInt64,
+        isWriterBusy: Bool = false, excessReads: UInt64 = 0, goneBytes: (_ through: LSN) throws -> UInt64,
         isTouched: (LayerDescriptor, _ after: LSN, _ through: LSN) throws -> Bool,
         isMostlyOld: (LayerDescriptor) throws -> Bool
     ) rethrows -> CompactionPlan {
         let deltas = layers.filter { $0.kind == .delta }.sorted { $0.end < $1.end }
-        if isWriterBusy, deltas.count <= limits.deltasWhileBusy { return CompactionPlan(step: .none) }
+        let isCrowded = deltas.count > (isWriterBusy ? limits.deltasWhileBusy : limits.deltas)
+        let merge = merge(deltas, horizon, pins, limits, isCrowded: isCrowded, excessReads: excessReads)
+        if isWriterBusy, !isCrowded { return CompactionPlan(step: merge) }
         var images = layers.filter { $0.kind == .image }.sorted { $0.first < $1.first }
         if images.isEmpty { images = [.nothing] }
         let due = try roundTarget(images, deltas, horizon, limits, force) { isWriterBusy ? 0 : try goneBytes($0) }
         guard let target = due else {
-            let step = merge(deltas, horizon, pins, limits)
-            guard step == .none, !isWriterBusy else { return CompactionPlan(step: step) }
+            guard merge == .none, !isWriterBusy else { return CompactionPlan(step: merge) }
             return CompactionPlan(step: try tidy(images, horizon, pins, limits, isMostlyOld))
         }
         let points = readPoints(pins, below: target) + [target]
@@ -147,36 +157,50 @@ public struct CompactionPlan: Sendable {
         return small.map { .image(run: Array($0.prefix(joinedMax)), points: points) } ?? .none
     }
 
-    /// The run of neighbouring deltas to merge, if there are too many.
-    ///
+    /// The next merge, if there are too many deltas or reads suffer from them.
+    private static func merge(
+        _ deltas: [LayerDescriptor], _ horizon: LSN, _ pins: [LSN], _ limits: CompactionLimits, isCrowded: Bool,
+        excessReads: UInt64
+    ) -> Step {
+        guard isCrowded || deltas.count > limits.deltasPerRead, let run = cheapestRun(deltas, horizon, limits),
+            isCrowded || (!run.straddles && run.bytes / limits.bytesPerExcessRead < excessReads)
+        else { return .none }
+        return .merge(Array(deltas[run.places]), points: readPoints(pins, below: horizon) + [horizon])
+    }
+
+    /// Neighbouring deltas that could be merged.
+    private struct Run {
+        var places: ClosedRange<Int>
+        var bytes: UInt64
+        /// Whether it begins below the horizon and ends above.
+        var straddles: Bool
+
+        var cost: Double { Double(bytes) / Double((places.count - 1) * (places.count - 1)) }
+    }
+
     /// Picks the run that minimizes bytes / (layers eliminated)². By bytes alone, a large layer would be written again
     /// and again together with the few small ones that have come after it. (Simulated over 32 GB of log, what is cut is
-    /// written 1.3 to 1.9 times more; by bytes alone it was 4 to 7 times.) A run that ends above the horizon and begins
-    /// below is the last choice: as one layer, it would take longer to become a round's target.
-    private static func merge(
-        _ deltas: [LayerDescriptor], _ horizon: LSN, _ pins: [LSN], _ limits: CompactionLimits
-    ) -> Step {
-        guard deltas.count > limits.deltas, limits.mergeWidth > 1 else { return .none }
-        var best: (straddles: Bool, cost: Double, run: ClosedRange<Int>)?
+    /// written 1.3 to 1.9 times more; by bytes alone it was 4 to 7 times.) A run that straddles the horizon is the last
+    /// choice: as one layer, it would take longer to become a round's target.
+    private static func cheapestRun(_ deltas: [LayerDescriptor], _ horizon: LSN, _ limits: CompactionLimits) -> Run? {
+        var best: Run?
         for first in deltas.indices {
             var bytes = deltas[first].bytes
-            for last in deltas.indices[(first + 1)...].prefix(limits.mergeWidth - 1) {
+            for last in deltas.indices[first...].prefix(limits.mergeWidth).dropFirst() {
                 // Including a delta that was merged for a later horizon would lose earlier LSNs that are still
                 // readable. (After a restart the horizon is behind for a while.)
                 if deltas[last].points.last ?? .zero > horizon { break }
                 bytes += deltas[last].bytes
                 if bytes > limits.mergedBytes { break }
-                let straddles = deltas[first].end <= horizon && deltas[last].end > horizon
-                let fewer = Double(last - first)
-                let cost = Double(bytes) / (fewer * fewer)
-                if let found = best {
-                    guard straddles == found.straddles ? cost < found.cost : found.straddles else { continue }
+                let straddles = deltas[first].start < horizon && deltas[last].end > horizon
+                let run = Run(places: first...last, bytes: bytes, straddles: straddles)
+                if let best {
+                    guard run.straddles == best.straddles ? run.cost < best.cost : best.straddles else { continue }
                 }
-                best = (straddles, cost, first...last)
+                best = run
             }
         }
-        guard let best else { return .none }
-        return .merge(Array(deltas[best.run]), points: readPoints(pins, below: horizon) + [horizon])
+        return best
     }
 
     /// Pins below an LSN, ascending, each once.

@@ -30,6 +30,7 @@ package final class LayerStore: Sendable {
     let cache: ChunkCache
     let cacheNumber: UInt64
     let onStep: StepHook?
+    package let excessReads = ExcessReads()
 
     private struct State {
         var set: LayerSet

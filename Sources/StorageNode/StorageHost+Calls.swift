@@ -110,6 +110,7 @@ extension StorageHost {
         guard count <= 1024 else { throw CallFailure("a call can read at most 1024 blocks") }
         guard first <= .max - UInt64(count) else { throw CallFailure("block \(first) is out of range") }
         let (layers, tail) = try view(id, at: at, complete: complete)
+        if layers.excessReads.takeNews() { considerMerging(id.groupKey) }
         return try blaming(id, layers) {
             try layers.blocks(file: file, range: first..<(first + UInt64(count)), at: at, tail: tail)
         }

@@ -20,13 +20,13 @@ import VolumeModel
 
     private func plan(
         _ layers: [LayerDescriptor], horizon: UInt64 = 1000, pins: [UInt64] = [], force: Bool = false,
-        isWriterBusy: Bool = false, gone: UInt64 = 0, touched: Set<UInt32> = [1, 2, 3]
+        isWriterBusy: Bool = false, excessReads: UInt64 = 0, gone: UInt64 = 0, touched: Set<UInt32> = [1, 2, 3]
     ) -> CompactionPlan {
         var limits = CompactionLimits()
         (limits.deltas, limits.deltasWhileBusy, limits.mergeWidth, limits.roundBytes) = (8, 16, 5, 256 << 20)
         return CompactionPlan.next(
             layers: layers, horizon: LSN(horizon), pins: pins.map(LSN.init), limits: limits, force: force,
-            isWriterBusy: isWriterBusy, goneBytes: { _ in gone },
+            isWriterBusy: isWriterBusy, excessReads: excessReads, goneBytes: { _ in gone },
             isTouched: { image, _, _ in touched.contains(image.number) }, isMostlyOld: { $0.number == 2 })
     }
 
@@ -78,12 +78,25 @@ import VolumeModel
         #expect(plan(layers(17), isWriterBusy: true).step == plan(layers(17)).step)
     }
 
+    @Test(arguments: [false, true])
+    func `a few deltas are merged once reads have paid for it`(isWriterBusy: Bool) {
+        let layers = (1...4).map { delta(10 + $0, UInt64($0) * 10, 100 << 10) }
+        func step(_ layers: [LayerDescriptor], reads: UInt64, horizon: UInt64 = 1000) -> CompactionPlan.Step {
+            plan(layers, horizon: horizon, isWriterBusy: isWriterBusy, excessReads: reads).step
+        }
+        #expect(step(layers, reads: 399) == .none)
+        #expect(step(layers, reads: 401) == .merge(layers, points: [LSN(1000)]))
+        #expect(step(Array(layers.dropLast()), reads: .max) == .none)
+        // The second delta has to fall behind the horizon before a round can drop it.
+        #expect(step(layers, reads: .max, horizon: 15) == .merge(Array(layers[2...]), points: [LSN(15)]))
+    }
+
     @Test func `a merge avoids spanning the horizon if other deltas can be merged`() {
         var layers = (1...9).map { delta(10 + $0, UInt64($0) * 10, 5000) } + [image(1, 0, 0...(.max), bytes: 1 << 30)]
         for index in 0..<4 { layers[index].bytes = 9000 }
         #expect(plan(layers, horizon: 60).step == .merge(Array(layers[1...5]), points: [LSN(60)]))
-        #expect(plan(layers, horizon: 45).step == .merge(Array(layers[4...8]), points: [LSN(45)]))
-        #expect(plan(layers, horizon: 55).step == .merge(Array(layers[5...8]), points: [LSN(55)]))
+        #expect(plan(layers, horizon: 45).step == .merge(Array(layers[5...8]), points: [LSN(45)]))
+        #expect(plan(layers, horizon: 50).step == .merge(Array(layers[5...8]), points: [LSN(50)]))
         for index in 5...8 { layers[index].bytes = 50_000 }
         #expect(plan(layers, horizon: 55).step == .merge(Array(layers[0...4]), points: [LSN(55)]))
     }

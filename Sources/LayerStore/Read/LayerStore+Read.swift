@@ -24,6 +24,8 @@ extension LayerStore {
         do {
             let newest = try tail.versions(file: file, blocks: range, at: lsn)
             let set = try layerSet(below: tail)
+            let reader = reader
+            defer { excessReads.add(reader.deltasOpened - limits.deltasPerRead) }
             return try set.blocks(file: file, range: range, at: lsn, tail: newest, reader: reader)
         } catch LayerCoreError.notRetained {
             throw LayerStoreError.notRetained(lsn)

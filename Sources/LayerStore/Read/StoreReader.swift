@@ -5,23 +5,30 @@ internal import NIOCore
 internal import VolumeModel
 
 /// Reads a store's layer files: reads go through the chunk cache, compaction bypasses it.
-struct StoreReader: LayerReader {
+final class StoreReader: LayerReader {
     typealias File = LayerFile
 
     /// The blocks in a page of InnoDB, which has the larger pages.
     private static let pageBlocks: UInt64 = 2
 
-    let store: LayerStore
+    private let store: LayerStore
+    /// The deltas of which a chunk was opened for a single page.
+    private(set) var deltasOpened = 0
+
+    init(store: LayerStore) { self.store = store }
 
     func scan(_ live: LiveLayer, _ keys: ClosedRange<BlockKey>, _ body: (BlockEntry) -> Void) throws {
         try live.checkWhole()
         // Engines fetch single pages only at random. Their chunks would displace those that scans are about to reuse.
         let (first, last) = (keys.lowerBound, keys.upperBound)
         let isScan = first.file != last.file || last.block - first.block >= Self.pageBlocks
+        var isOpened = false
+        defer { if isOpened, !isScan, live.layer.kind == .delta { deltasOpened += 1 } }
         for index in live.file.entryChunks(keys) {
             let key = store.cacheKey(live.file, index)
             let filter = store.cache.filters[key]
             guard filter?.mayContain(keys) ?? true else { continue }
+            isOpened = true
             let chunk = try store.chunk(live.file, index, isKept: isScan)
             try checked(live, index) { () throws(LayerCoreError) in
                 var isFound = false

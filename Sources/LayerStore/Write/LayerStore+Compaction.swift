@@ -58,7 +58,7 @@ extension LayerStore {
         let times = set.deltas.filter { $0.layer.end <= min(horizon, end) }.bytes(of: .timeline)
         let plan = try CompactionPlan.next(
             layers: set.all(through: end).map(\.layer), horizon: min(horizon, end), pins: pins(), limits: limits,
-            force: force || times > limits.recordBytes, isWriterBusy: isWriterBusy,
+            force: force || times > limits.recordBytes, isWriterBusy: isWriterBusy, excessReads: excessReads.count,
             goneBytes: { try goneBytes(of: set, through: $0) },
             isTouched: { try isTouched($0, by: set.deltas, after: $1, through: $2) },
             isMostlyOld: { try set.listed([$0]).allSatisfy { try $0.file.isMostlyOld() } })
@@ -220,6 +220,7 @@ extension LayerStore {
         }
         let made = try writer.finish(layer)
         try twins.commit([made]) { set, made, own in set.replace(own(run.map(\.number)), with: made) }
+        excessReads.spend(run.reduce(0) { $0 + $1.bytes } / limits.bytesPerExcessRead)
         return .merge
     }
 }

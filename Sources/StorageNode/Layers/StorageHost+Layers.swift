@@ -147,8 +147,7 @@ extension StorageHost {
         dropTail(key)
         guard advanced else { return false }
         hasNewLayers.store(true, ordering: .relaxed)
-        state.withLock { _ = $0.uncompacted.insert(key) }
-        merging.signal()
+        considerMerging(key)
         return true
     }
 

@@ -43,6 +43,11 @@ extension StorageHost {
         }
     }
 
+    func considerMerging(_ key: GroupKey) {
+        state.withLock { _ = $0.uncompacted.insert(key) }
+        merging.signal()
+    }
+
     /// Retries segments that had no room. Long tails are cut first: room is kept for their size in memory, which may be
     /// far more than they need, and an idle volume would keep them forever.
     private func resumeMerging(of ids: [SegmentID]) {

@@ -33,6 +33,26 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `reads from one node make all nodes merge, although nothing is written`() throws {
+        try F.run(layerBytes: 1 << 20) { fixture in
+            for node in F.both { fixture.install(F.both, on: node) }
+            var end = LSN.zero
+            for _ in 0..<10 {
+                end = try fixture.append(1, after: end, to: F.both)
+                try fixture.backUp(F.a1)
+            }
+            let read = ServiceCall.blocks(
+                volume: F.volume, group: fixture.group, node: F.a1, file: FileID(1), first: 0, count: 1, at: end,
+                complete: end)
+            let content = try fixture.host.answer(read)
+            try fixture.wait {
+                for _ in 0..<100 { #expect(try fixture.host.answer(read) == content) }
+                return try F.both.allSatisfy { try fixture.backUp($0).count <= 3 }
+            }
+            #expect(try fixture.backUp(F.a1) == fixture.backUp(F.a2))
+        }
+    }
+
     /// a1: | parts 1, 2 | cuts both ........... | part 3 | ......... | cuts 3 |
     /// a2: | parts 1, 2 | has not heard the VDL | part 3 | cuts both | cuts 3 |
     @Test func `a node that misses a cut ends its next layer where its peer did`() throws {
