@@ -36,10 +36,11 @@ extension InstanceRunner {
     }
 
     /// Reports the restore's progress in the status, and kills it before the storage nodes run out of space for
-    /// commits: there are six copies of what it writes, and other clusters' data may be on the same disk.
+    /// commits: there are six copies of what it writes, and other clusters' data may be on the same disk. It must stop
+    /// well before `isNearlyGone`, which would cost every cluster its older restore points.
     func followRestoration(_ process: ChildProcess) {
         while process.poll() == nil {
-            if let room = DiskRoom(role.directory), room.isNearlyGone {
+            if let room = DiskRoom(role.directory), !room.has(0) {
                 let log = FileHandle(forWritingAtPath: restoreLogFile)
                 let reason = "error: the clusters need the \(room.free >> 20) MB left on the disk: free up space\n"
                 _ = try? log?.seekToEnd()
