@@ -237,7 +237,7 @@ package struct BackupCatalog: Sendable {
     ) throws -> (points: [RestorePoint], lost: [String]) {
         let all = try points(of: volume, expecting: expected)
         let chosen = try choose(all)
-        try remove(all, but: chosen, of: volume)
+        for point in all where !chosen.contains(point.lsn) { try remove(point, of: volume) }
         let kept = all.filter { chosen.contains($0.lsn) }
         // Any that the first list has left out stays too.
         let left = try points(of: volume, known: kept, expecting: kept)
@@ -248,8 +248,8 @@ package struct BackupCatalog: Sendable {
         return (left, needed.lost(among: present))
     }
 
-    func remove(_ points: [RestorePoint], but kept: Set<UInt64>, of volume: VolumeID) throws {
-        for point in points where !kept.contains(point.lsn) { try store.remove(Self.name(volume, point: point.lsn)) }
+    func remove(_ point: RestorePoint, of volume: VolumeID) throws {
+        try store.remove(Self.name(volume, point: point.lsn))
     }
 
     /// The names of the volume's manifests and layers, ascending.

@@ -56,20 +56,26 @@ package final class VolumeBackup: Sendable {
     }
 
     private static let attempts = 3
+    /// The most restore points that are removed while a backup waits.
+    private static let removalsAtOnce = 128
 
     private let volume: VolumeID
     private let catalog: BackupCatalog
     private let dataKey: DataKey
     private let staging: String
     private let historyBytes: UInt64
+    private let checkRoom: @Sendable (_ bytes: UInt64) throws -> Void
     private let state = Mutex(State())
 
     /// - Parameters:
     ///   - staging: a directory for layers awaiting upload; created on demand and removed afterwards
     ///   - historyBytes: how much log the storage nodes retain
+    ///   - checkRoom: called before a layer is staged; throws if it does not fit
     package init(
-        _ volume: VolumeID, key: BackupKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64
+        _ volume: VolumeID, key: BackupKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64,
+        checkRoom: @escaping @Sendable (_ bytes: UInt64) throws -> Void = { _ in }
     ) {
+        self.checkRoom = checkRoom
         self.historyBytes = historyBytes
         self.volume = volume
         self.catalog = catalog.authenticated(by: key)
@@ -119,16 +125,7 @@ package final class VolumeBackup: Sendable {
     package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
         -> (points: [RestorePoint], lost: [String])
     {
-        let (chosen, kept, before) = try state.withLock { state in
-            let all = try points(&state)
-            let chosen = try choose(all)
-            let kept = all.filter { chosen.contains($0.lsn) }
-            // Even on failure: if the cache differs from the store, `points` reloads it and forgets the unfinished
-            // backup.
-            state.points = kept
-            try catalog.remove(all, but: chosen, of: volume)
-            return (chosen, kept, (owner: state.owner, loads: state.loads))
-        }
+        let (chosen, kept, before) = try removePoints(keeping: choose)
         // With weeks of history, reading, listing and removing take minutes to hours, and backups must go on. They
         // rewrite no manifest that is older than the newest restore point.
         var needed = NeededObjects(of: volume, in: catalog)
@@ -151,6 +148,28 @@ package final class VolumeBackup: Sendable {
         }
         try catalog.remove(settled, isLast: false, of: volume)
         return (left, expected.lost(among: present))
+    }
+
+    /// Removes the oldest first. A shorter retention period can expire thousands, so backups get their turns in between,
+    /// after each of which the choice is made anew.
+    private func removePoints(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
+        -> (chosen: Set<UInt64>, kept: [RestorePoint], before: (owner: String?, loads: Int))
+    {
+        while true {
+            let (isDone, result) = try state.withLock { state in
+                let all = try points(&state)
+                let chosen = try choose(all)
+                let expired = all.filter { !chosen.contains($0.lsn) }
+                for point in expired.prefix(Self.removalsAtOnce) {
+                    try catalog.remove(point, of: volume)
+                    // If the cache differed from the store, `points` would reload it and forget the unfinished backup.
+                    state.points?.removeAll { $0.lsn == point.lsn }
+                }
+                let before = (owner: state.owner, loads: state.loads)
+                return (expired.count <= Self.removalsAtOnce, (chosen, state.points ?? [], before))
+            }
+            if isDone { return result }
+        }
     }
 
     private var modifiedExternally: ObjectStoreError {
@@ -320,13 +339,17 @@ package final class VolumeBackup: Sendable {
         var failures: [any Error] = []
         while true {
             let copy = try upload.reader.copy(group, reaching: end)
-            var hasRead = false
+            var isNodeSuspect = true
             do {
                 return try segment.advance(to: copy.description, keeping: upload.tail.lsn) { layer, number in
+                    do { try checkRoom(layer.bytes) } catch {
+                        isNodeSuspect = false
+                        throw error
+                    }
                     let writer = try ArchiveWriter(
                         layer, number: number, of: volume, group, dataKey: dataKey, directory: staging)
                     try copy.read(layer.number) { try writer.append($0) }
-                    hasRead = true
+                    isNodeSuspect = false
                     let bytes = try writer.finish()
                     let file = "\(staging)/\(ArchivedSegment.fileName(number))"
                     defer { try? FileManager.default.removeItem(atPath: file) }
@@ -338,7 +361,7 @@ package final class VolumeBackup: Sendable {
                 }
             } catch {
                 // The node's layer may be damaged.
-                if !hasRead, upload.reader.avoid(copy.node) { continue }
+                if isNodeSuspect, upload.reader.avoid(copy.node) { continue }
                 // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry
                 // skips the layers already uploaded.
                 failures.append(error)

@@ -25,6 +25,7 @@ from moto.server import ThreadedMotoServer, create_backend_app
 
 from harness import conda
 from harness.cluster import remove
+from harness.image import FullDisk
 from harness.region import Failed, cluster_command, free_port, moment, until
 from test_backup import connect, query, restore, verify
 
@@ -318,6 +319,45 @@ def test_a_disk_that_is_not_mounted(make_region, tmp_path):
     (tmp_path / "away").rename(tmp_path / "backups")
     region.command("backup", "create", "second")
     assert query(restore(region, "found", "--snapshot", "second"), "SELECT 1") == (1,)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_backup_to_another_disk_does_not_fill_the_data_disk(make_region, tmp_path):
+    region = make_region(arguments=["--no-api"])
+    with contextlib.closing(FullDisk(region.directory, 1500)) as disk:
+        disk.mount()
+        region.up("--backups", tmp_path / "backups")
+        region.command("backup", "create", "first")
+        with region.connect() as connection:
+            connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+            disk.shrink(free=15 << 20)
+            with pytest.raises(Failed, match="to prepare a layer"):
+                region.command("backup", "create", "second")
+            connection.execute("INSERT INTO kept VALUES (2)")
+        disk.mend_it()
+        region.command("backup", "create", "third")
+        region.down()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_restore_that_does_not_fit_costs_no_restore_points(make_region):
+    region = make_region(arguments=["--no-api"])
+    with contextlib.closing(FullDisk(region.directory, 4000)) as disk:
+        disk.mount()
+        region.up()
+        with region.connect() as connection:
+            connection.execute(
+                "CREATE TABLE kept AS SELECT sha512(i::text::bytea) FROM generate_series(1, 600000) i")
+        region.command("backup", "create", "first")
+        # Restore points are deleted below 200 MB.
+        disk.shrink(free=390 << 20)
+        region.command("backup", "restore", "copy", "--snapshot", "first", "--timeout", "0")
+        region.wait("the restore is stopped", lambda status: "the clusters need" in json.dumps(status))
+        assert shutil.disk_usage(region.directory).free > 200 << 20
+        assert not region.has_logged("deleting all but the newest backups")
+        region.down()
 
 
 @pytest.mark.long

@@ -49,17 +49,22 @@ struct BackupStore: ObjectStore {
     }
 
     /// - Throws: if a directory's disk would be nearly full after writing `bytes` more
-    func checkRoom(for bytes: UInt64 = 0) throws {
+    func checkRoom(for bytes: UInt64) throws {
         if let room, !room.has(bytes) { throw lackOfRoom }
     }
 
-    func put(_ name: String, _ content: Data) throws { try store.put(name, content) }
-
-    func put(_ name: String, file path: String) throws {
-        try checkRoom()
-        try store.put(name, file: path)
+    /// Every layer passes through a file in the data directory, whose disk the storage nodes may share.
+    /// - Throws: if that disk or the store has no room for a layer of this size
+    func checkRoom(toStage bytes: UInt64) throws {
+        try checkRoom(for: bytes)
+        guard DiskRoom(directory)?.lends(bytes) == false else { return }
+        throw ObjectStoreError(
+            "not enough disk space in \(directory) to prepare a layer of \(bytes >> 20) MB for upload",
+            remedy: "free up space")
     }
 
+    func put(_ name: String, _ content: Data) throws { try store.put(name, content) }
+    func put(_ name: String, file path: String) throws { try store.put(name, file: path) }
     func get(_ name: String) throws -> Data? { try store.get(name) }
     func get(_ name: String, file path: String) throws { try store.get(name, file: path) }
     func remove(_ name: String) throws { try store.remove(name) }

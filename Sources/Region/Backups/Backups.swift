@@ -83,7 +83,9 @@ final class Backups: Sendable {
             trouble = nil
             next = .now + Backups.interval
             untidyBytes += sentBytes
-            return isFirst || untidyBytes > max(Backups.logBytesMax, points.last?.bytes ?? 0)
+            // A cleanup reads the manifests of all restore points, so it must become rarer as they grow in number.
+            let history = UInt64(points.count) * (Backups.logBytesMax / 16)
+            return isFirst || untidyBytes > max(Backups.logBytesMax, points.last?.bytes ?? 0, history)
         }
 
         /// - Parameter end: the volume's known durable LSN
@@ -297,7 +299,8 @@ final class Backups: Sendable {
                 state.volumes[id]?.backup
                 ?? VolumeBackup(
                     id, key: key, to: catalog, staging: "\(setup.directory.run)/backup-\(id)",
-                    historyBytes: Self.historyBytes)
+                    historyBytes: Self.historyBytes
+                ) { [store] in try store.checkRoom(toStage: $0) }
             state.volumes[id, default: Volume()].backup = backup
             return backup
         }

@@ -116,6 +116,11 @@ class FullDisk:
             if leave:
                 file.truncate(max(0, file.tell() - leave))
 
+    def shrink(self, free):
+        """Leaves this many bytes free. Unlike with `break_it`, the disk is not full even for a moment."""
+        with open(self.directory / "filler", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(self.directory).free - free)
+
     def mend_it(self):
         (self.directory / "filler").unlink()
 

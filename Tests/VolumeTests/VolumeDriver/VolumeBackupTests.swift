@@ -300,6 +300,31 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
+    @Test func `many restore points expire in turns, and a failure does not make a backup read them all`() throws {
+        try run { fixture, ring in
+            // Leaves room for many LSNs before the real points.
+            ring.create("b", as: 2, String(repeating: "b", count: 200))
+            let newest = try #require(try Self.take(["x", "y"], fixture, &ring).last)
+            for number in 1...138 as ClosedRange<UInt64> {
+                var older = newest
+                older.lsn = number
+                try fixture.catalog.authenticated(by: fixture.key).save(older, of: Self.volume)
+            }
+            fixture.store.removalsLeft = 1
+            #expect(throws: ObjectStoreError.self) { try fixture.backup.expire { _ in [newest.lsn] } }
+            (fixture.store.removalsLeft, fixture.store.read) = (.max, 0)
+            _ = try fixture.take()
+            #expect(fixture.store.read < 20)
+            var turns: [Int] = []
+            let left = try fixture.backup.expire { points in
+                turns.append(points.count)
+                return [newest.lsn]
+            }
+            #expect(turns == [139, 11])
+            #expect(try left.points.map { try fixture.restore($0)["a"] } == ["y"])
+        }
+    }
+
     @Test func `expiry spares the uploads of a region that has claimed the volume meanwhile`() throws {
         try run { fixture, ring in
             _ = try Self.take(["1", "2"], fixture, &ring)
