@@ -29,7 +29,7 @@ extension Supervisor {
                     } else if let volume = writer.incompleteVolume {
                         try repeatCreation(of: cluster, after: volume, &replaced[cluster.id])
                     } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
-                        rollBackUpgrade(of: cluster, because: reason)
+                        if retries.takeTurn("undo-\(cluster.volume)") { rollBackUpgrade(of: cluster, because: reason) }
                     }
                 }
             } catch {
