@@ -98,13 +98,50 @@ def test_a_reader_whose_replay_hangs_is_remounted_but_not_one_that_waits_for_a_q
         client.execute("SELECT pg_sleep(12); TABLE read")
 
 
-def test_an_engine_that_hangs_in_a_restart_is_killed(make_region):
+def test_a_reader_that_is_remounted_on_purpose_has_not_crashed(start):
+    region, before = start(1)
+    [reader] = before["readers"]
+    with psycopg.connect(reader["url"]) as connection:
+        connection.execute("SELECT pg_wal_replay_pause()")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE later ()")
+    until("the reader has a new engine", lambda: region.cluster()["readers"][0].get("pid") not in (None, reader["pid"]))
+    assert "endedByItself" not in wait_all(region, 2)["readers"][0]
+
+
+def test_a_reader_that_waits_for_an_open_transaction_follows_a_new_writer(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up("--readers", 1)
+    wait_all(region, 2)
+    with contextlib.closing(region.connect()) as connection:
+        connection.execute("CREATE TABLE kept (n int)")
+        # PostgreSQL opens a standby only once no running transaction has more than 64 subtransactions.
+        connection.execute("BEGIN;" + "SAVEPOINT s; INSERT INTO kept VALUES (1);" * 100)
+        streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
+        with region.connect() as other:
+            other.execute("CHECKPOINT")
+            region.command("instance", "add", "--timeout", "0")
+            until("the new reader replicates", lambda: other.execute(streaming).fetchone() == (2,))
+        [waiting] = [reader["id"] for reader in region.cluster()["readers"] if reader["state"] != "available"]
+        region.fault("partition-writer")
+        region.wait("the new reader is available", lambda status: any(
+            (reader["id"], reader["state"]) == (waiting, "available") for reader in status["clusters"][0]["readers"]))
+    region.heal()
+
+
+@pytest.mark.parametrize("cause", ["command", "lost socket"])
+def test_an_engine_that_hangs_in_a_restart_is_killed(make_region, cause):
     region = make_region(arguments=["--no-api"])
     region.up()
     with region.connect() as connection:
         connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
         [checkpointer] = connection.execute("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'").fetchone()
+    engine = region.writer_pid()
     kill(checkpointer, signal.SIGSTOP)
-    region.command("volume", "detach-cache", "--timeout", "240", timeout=260)
+    if cause == "command":
+        region.command("volume", "detach-cache", "--timeout", "240", timeout=260)
+    else:
+        (region.directory / "instances/demo-1/engine/run/clients").unlink()
+        region.wait_engine(other_than=engine)
     with region.connect() as connection:
         assert connection.execute("TABLE kept").fetchall() == [(1,)]

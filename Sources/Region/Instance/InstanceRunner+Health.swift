@@ -13,8 +13,6 @@ extension InstanceRunner {
     private static let probeMilliseconds = 5000
     /// An engine that has served is killed after this many probes in a row have timed out.
     private static let silentProbesMax = 6
-    /// How long a shutdown may take that somebody else has begun.
-    private static let foreignShutdownLimit: Duration = .seconds(60)
 
     func watch(_ driver: VolumeDriver) {
         startThread("driver") { [self] in
@@ -24,7 +22,8 @@ extension InstanceRunner {
                 // The driver was detached on purpose.
                 guard !state.dropsCache else { return (false, state.process) }
                 state.driverFailure = reason
-                state.endedByItself = true
+                // The detach after an engine's exit ends the driver too.
+                if state.process != nil { state.endedByItself = true }
                 return (true, state.process)
             }
             process?.signal(SIGKILL)
@@ -93,9 +92,7 @@ extension InstanceRunner {
     /// After a plain `kill`, PostgreSQL refuses new sessions but waits for the open ones to end, and ours never does.
     private func completeShutdown(of process: ChildProcess) {
         logger.warning("somebody has told the engine to shut down", metadata: ["instance": "\(role.id)"])
-        beginShutdown(of: process)
-        waitUntil(timeout: Self.foreignShutdownLimit) { process.poll() != nil }
-        if process.poll() == nil { endHung(process) }
+        shutDown(process)
     }
 
     /// The loader preloads nothing into a program that is linked statically or has file capabilities (ld.so(8)).
@@ -132,7 +129,7 @@ extension InstanceRunner {
         guard isServing(process), let path = engine.missingSocket else { return false }
         logger.warning(
             "a socket is gone: restarting the engine", metadata: ["instance": "\(role.id)", "path": "\(path)"])
-        beginShutdown(of: process)
+        shutDown(process)
         return true
     }
 
@@ -146,7 +143,7 @@ extension InstanceRunner {
                 "durability was turned off or cannot be checked: restarting the engine with its configured settings",
                 metadata: ["instance": "\(role.id)", "found": "\(text)"])
             // A clean shutdown makes everything durable that was acknowledged until now.
-            beginShutdown(of: process)
+            shutDown(process)
             process.wait()
         }
     }

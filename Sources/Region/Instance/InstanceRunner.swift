@@ -268,7 +268,12 @@ package final class InstanceRunner: Sendable {
         try engine.prepare()
         try engine.writeGuestList()
         state.withLock { $0.isOutdated = false }
-        if let signal = engine.reloadSignal, state.withLock({ $0.phase }) == .available { process.signal(signal) }
+        guard let signal = engine.reloadSignal else { return }
+        if state.withLock({ $0.phase }) == .available { return process.signal(signal) }
+        // A starting engine reloads once it is available, but a reader may need its writer to get that far.
+        if role.part == .reader, let source = engine.settings.replication?.source, source != old.replication?.source {
+            mountAnew(process, "the writer has changed")
+        }
     }
 
     /// The engine shuts down, and starts again with its settings.
@@ -285,7 +290,11 @@ package final class InstanceRunner: Sendable {
             note(&state)
             return (state.process, state.isStarting)
         }
-        guard let process else { return }
+        if let process { shutDown(process, isStarting: isStarting) }
+    }
+
+    /// Like `beginShutdown`, but kills the engine if it takes too long. Returns at once.
+    func shutDown(_ process: ChildProcess, isStarting: Bool = false) {
         beginShutdown(of: process)
         let milliseconds = isStarting ? Self.startingMilliseconds : Self.stopMilliseconds
         startThread("deadline") { [self] in
