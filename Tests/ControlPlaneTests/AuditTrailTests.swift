@@ -305,6 +305,15 @@ import Testing
         #expect(queue.count == AuditQueue.strangersPerHourMax + 3)
     }
 
+    @Test func `files with similar names are not part of the trail`() throws {
+        let trail = Trail()
+        try trail.add(at: "2026-12-20T12:00:00Z")
+        let strays = ["9999-12-31.1.jsonl", "9999-12-31.+01.jsonl", "9999-12-3x.001.jsonl", "9999-12-31.001.jsonl.gz"]
+        for name in strays { try Data().write(to: URL(fileURLWithPath: "\(trail.log.directory)/\(name)")) }
+        try trail.add(at: "2026-12-21T12:00:00Z")
+        #expect(try trail.files() == ["2026-12-20.001.jsonl", "2026-12-21.001.jsonl"] + strays.sorted())
+    }
+
     @Test func `refused reads are recorded even when read logging is off`() throws {
         let scratch = Trail()
         let trail = AuditTrail(

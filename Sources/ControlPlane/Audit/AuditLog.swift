@@ -17,11 +17,13 @@ package struct AuditFile: Comparable, Sendable {
         self.number = number
     }
 
+    /// Every append parses all names, which is too often for a `Regex`.
     init?(_ name: String) {
-        guard let match = name.wholeMatch(of: /([0-9]{4}-[0-9]{2}-[0-9]{2})\.([0-9]{3,9})\.jsonl/),
-            let number = Int(match.2)
-        else { return nil }
-        self.init(day: String(match.1), number: number)
+        let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false).map(Substring.init)
+        guard parts.count == 3, let number = UInt32(parts[1]) else { return nil }
+        self.init(day: String(parts[0]), number: Int(number))
+        let zeroed = day.utf8.lazy.map { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) ? UInt8(ascii: "0") : $0 }
+        guard zeroed.elementsEqual("0000-00-00".utf8), self.name == name else { return nil }
     }
 
     var name: String { "\(day).\(number.zeroPadded(to: 3)).jsonl" }

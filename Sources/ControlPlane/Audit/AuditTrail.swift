@@ -40,17 +40,26 @@ package final class AuditTrail: Sendable {
         if queue.withLock({ $0.add(record, at: .now) }) { bell.signal() }
     }
 
-    /// Writes the queued records. Blocks, and throws if the write fails.
+    /// Writes the records queued so far. Blocks, and throws if the write fails.
     package func flush() throws {
         try writer.withLock { writer in
-            while let records = queue.withLock({ $0.next }) {
+            // Under steady traffic the queue is never empty.
+            var left = queue.withLock { $0.count }
+            var hasMore = false
+            while left > 0, let records = queue.withLock({ $0.next }) {
                 if try writer.append(records) {
                     logger.warning(
                         "deleted the oldest audit records early: the audit trail is limited to 10% of the disk",
                         metadata: ["directory": "\(log.directory)"])
                 }
-                queue.withLock { $0.removeFirst(records.count) }
+                left -= records.count
+                hasMore = queue.withLock { queue in
+                    queue.removeFirst(records.count)
+                    return queue.count > 0
+                }
             }
+            // `note` rings only for an empty queue.
+            if hasMore { bell.signal() }
         }
     }
 
