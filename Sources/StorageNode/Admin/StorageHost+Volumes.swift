@@ -34,8 +34,10 @@ extension StorageHost {
     /// - Throws: if some data could not be deleted; the volume stays removed, and the caller should retry
     package func removeVolume(_ volume: VolumeID) throws {
         try noteRemoval(of: volume)
-        releasingExports { state in
-            for id in state.segments.keys where id.volume == volume { state.removeSegment(id) }
+        // Returned so that their memory is freed after the lock, which other volumes' commits take.
+        _ = releasingExports { state in
+            let segments = state.segments.filter { $0.key.volume == volume }
+            for id in segments.keys { state.removeSegment(id) }
             for key in state.tails.keys where key.volume == volume { state.tails[key] = nil }
             // These hold files open.
             for node in state.abandoned.keys {
@@ -45,6 +47,7 @@ extension StorageHost {
             state.queue.removeAll { $0.segment.volume == volume }
             state.pins.release(volume)
             state.locked.remove(volume)
+            return segments
         }
         recycleJournal()
         for node in nodes { disk(of: node).removeTree(volumeDirectory(volume, of: node)) }

@@ -147,12 +147,12 @@ package final class GroupTail: Sendable {
                 guard let plain = open(header) else {
                     throw CallFailure("cannot decrypt the part of \(volume) \(group) that ends at \(header.end)")
                 }
+                // Not under the lock that commits take: another thread may hold the index's for a layer's worth of work.
+                index.append(header, plain)
                 isCurrent = state.withLock { state in
                     // Another reader may have started over from a lower floor.
                     guard state.index === index else { return false }
-                    guard header.end > state.indexed else { return true }
-                    _ = index.append(header, plain)
-                    state.indexed = header.end
+                    state.indexed = max(state.indexed, header.end)
                     return true
                 }
             }
