@@ -71,13 +71,16 @@ import Testing
         #expect(throws: EngineError.self) { try EngineKind.postgres.parseSetting(text) }
     }
 
-    @Test func `a server that has replayed another one's log is a standby until it is promoted`() throws {
+    @Test func `a server that has replayed another one's log is promoted without waiting for it`() throws {
         for state in ["in archive recovery", "shut down in recovery"] {
-            #expect(try start(state, isGlobal: true).isStandby)
+            let promoted = try start(state, files: ["standby.signal"], isGlobal: true)
+            #expect(!promoted.isStandby && promoted.line.contains("hot_standby=off"))
+            // Archive recovery, which begins a timeline.
+            #expect(promoted.line.contains("restore_command=false"))
         }
         for state in ["in production", "shut down", "in crash recovery"] {
             #expect(try !start(state).isStandby)
-            #expect(try !start(state, isGlobal: true).isStandby)
+            #expect(try !start(state, isGlobal: true).line.contains("restore_command"))
         }
     }
 

@@ -643,6 +643,30 @@ def test_a_query_does_not_hold_up_a_failover(fresh):
 
 
 @pytest.mark.long
+def test_a_secondary_that_waits_for_a_transaction_of_the_lost_primary_is_promoted(fresh):
+    """After a restart, a standby serves only once no transaction has more than 64 subtransactions."""
+    away = fresh.by_name[AWAY]
+    fresh.spread("aurora-postgresql")
+    with contextlib.closing(fresh.connect(HOME)) as transaction:
+        transaction.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        transaction.execute("BEGIN;" + "SAVEPOINT s; INSERT INTO kept VALUES (2);" * 100)
+        with fresh.connect(HOME) as primary, fresh.connect(AWAY) as secondary:
+            primary.execute("CHECKPOINT")
+            [end] = primary.execute("SELECT pg_current_wal_lsn()").fetchone()
+            until("it has the checkpoint", lambda: secondary.execute(
+                "SELECT pg_last_wal_replay_lsn() >= %s", [end]).fetchone()[0])
+            secondary.execute("CHECKPOINT")
+        fresh.by_name[HOME].crash()
+    engine = fresh.status(AWAY)["writer"]["pid"]
+    away.fault("crash-writer", "--cluster", "far")
+    until("it starts again", lambda: fresh.status(AWAY)["writer"].get("pid") not in (None, engine))
+    fresh.fail_over(AWAY)
+    with fresh.connect(AWAY) as connection:
+        assert connection.execute("UPDATE kept SET n = n RETURNING n").fetchall() == [(1,)]
+        assert connection.execute("SELECT pg_walfile_name(pg_current_wal_lsn())").fetchone()[0].startswith("00000002")
+
+
+@pytest.mark.long
 def test_a_secondary_is_reseeded_after_the_primary_has_logged_too_little(fresh):
     fresh.spread("aurora-postgresql")
     before = fresh.status(AWAY)["volume"]

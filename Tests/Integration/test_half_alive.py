@@ -7,7 +7,7 @@ import signal
 import psycopg
 import pytest
 
-from harness.cluster import wait_all
+from harness.cluster import instances, wait_all
 from harness.region import kill, until
 
 pytestmark = pytest.mark.long
@@ -109,24 +109,47 @@ def test_a_reader_that_is_remounted_on_purpose_has_not_crashed(start):
     assert "endedByItself" not in wait_all(region, 2)["readers"][0]
 
 
-def test_a_reader_that_waits_for_an_open_transaction_follows_a_new_writer(make_region):
-    region = make_region(layout="zones", arguments=["--no-api"])
-    region.up("--readers", 1)
-    wait_all(region, 2)
-    with contextlib.closing(region.connect()) as connection:
+@contextlib.contextmanager
+def waiting_reader(region, readers):
+    """Adds a reader that cannot serve before a transaction ends. Yields its id and that transaction's connection."""
+    region.up("--readers", readers)
+    wait_all(region, 1 + readers)
+    with contextlib.closing(region.connect()) as connection, contextlib.closing(region.connect()) as other:
         connection.execute("CREATE TABLE kept (n int)")
-        # PostgreSQL opens a standby only once no running transaction has more than 64 subtransactions.
         connection.execute("BEGIN;" + "SAVEPOINT s; INSERT INTO kept VALUES (1);" * 100)
+        other.execute("CHECKPOINT")
+        region.command("instance", "add", "--timeout", "0")
         streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
-        with region.connect() as other:
-            other.execute("CHECKPOINT")
-            region.command("instance", "add", "--timeout", "0")
-            until("the new reader replicates", lambda: other.execute(streaming).fetchone() == (2,))
+        until("the new reader replicates", lambda: other.execute(streaming).fetchone() == (1 + readers,))
         [waiting] = [reader["id"] for reader in region.cluster()["readers"] if reader["state"] != "available"]
+        yield waiting, connection
+
+
+@pytest.mark.parametrize("readers", [0, 1], ids=["replaces it", "follows another"])
+def test_a_reader_that_waits_for_a_transaction_outlasts_the_writer(make_region, readers):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    with waiting_reader(region, readers) as (waiting, _):
         region.fault("partition-writer")
         region.wait("the new reader is available", lambda status: any(
-            (reader["id"], reader["state"]) == (waiting, "available") for reader in status["clusters"][0]["readers"]))
+            (instance["id"], instance["state"]) == (waiting, "available") for instance in instances(status["clusters"][0])))
     region.heal()
+
+
+def test_a_reader_that_waits_for_a_transaction_is_remounted_if_its_wal_is_gone(make_region):
+    region = make_region(arguments=["--no-api"])
+    with waiting_reader(region, 0) as (_, transaction), region.connect() as other:
+        other.execute("ALTER SYSTEM SET wal_keep_size = 0")
+        other.execute("SELECT pg_reload_conf()")
+        postmaster = region.cluster()["readers"][0]["pid"]
+        # It cannot start another WAL receiver.
+        kill(postmaster, signal.SIGSTOP)
+        other.execute("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_replication")
+        for _ in range(3):
+            other.execute("INSERT INTO kept VALUES (2); SELECT pg_switch_wal()")
+            other.execute("CHECKPOINT")
+        kill(postmaster, signal.SIGCONT)
+        transaction.execute("COMMIT")
+    wait_all(region, 2)
 
 
 @pytest.mark.parametrize("cause", ["command", "lost socket"])

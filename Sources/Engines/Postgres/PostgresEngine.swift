@@ -266,8 +266,8 @@ package struct PostgresEngine: EngineAdapter {
         let data = "\(mount.root)/\(dataDirectory)"
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         let isCopy = !statements.isEmpty || settings.isPassive == true
-        let standing: PostgresStartScript.Standing =
-            isCopy ? .copy : isDetached ? .detached : settings.replication?.isPrimary != nil ? .global : .ordinary
+        let part: PostgresStartScript.Standing? = settings.replication?.isPrimary.map { $0 ? .primary : .secondary }
+        let standing = isCopy ? .copy : isDetached ? .detached : part ?? .ordinary
         var arguments = [
             "-c", PostgresStartScript.text(isAudited: isAudited, settings.replication), data, settings.binaries,
             limits.joined(separator: " "), standing == .detached ? partingFile : statements,

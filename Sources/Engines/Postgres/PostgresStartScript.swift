@@ -10,8 +10,10 @@ enum PostgresStartScript {
     /// Where the server's files come from, which decides how it recovers them.
     enum Standing: String {
         case ordinary
-        /// It may have been a secondary cluster's server.
-        case global
+        /// It is a secondary cluster's server.
+        case secondary
+        /// It may have been one.
+        case primary
         /// See `GlobalPart.detachedFrom`.
         case detached
         /// It runs on a copy of the files.
@@ -45,7 +47,7 @@ enum PostgresStartScript {
             [ ! -e "$mark" ] || { rm -f "$0/standby.signal" && (run "$@") >/dev/null && rm "$mark"; } || exit
             binaries=$1 limits=$2 reset=$4
             shift 5
-            set -- "$binaries" "$limits" '' "$reset" global "$@"
+            set -- "$binaries" "$limits" '' "$reset" primary "$@"
         fi
         run "$@"
         """
@@ -83,9 +85,10 @@ enum PostgresStartScript {
         fi
         """
 
-    /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
-    /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
-    /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
+    /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it needs
+    /// archive recovery, which begins a new timeline and so distinguishes its log from the old primary cluster's. As a
+    /// standby, it might wait for the lost primary before it accepts the connection that promotes it. Any other writer
+    /// keeps its timeline, although a shutdown during crash recovery leaves the same state.
     ///
     /// For a while after a switchover, a secondary's pg_control still names the old timeline. Crash recovery of a copy
     /// would end there and lose the later commits. Archive recovery follows the history files in pg_wal instead. It also
@@ -93,8 +96,9 @@ enum PostgresStartScript {
     private static let chooseRecovery = """
         case $facts in
             *'in archive recovery'* | *'shut down in recovery'*)
-                [ "$standing" != global ] || : >"$0/standby.signal"
-                if [ "$standing" = detached ] ||
+                [ "$standing" != secondary ] || : >"$0/standby.signal"
+                [ "$standing" != primary ] || rm -f "$0/standby.signal" || exit
+                if [ "$standing" = primary ] || [ "$standing" = detached ] ||
                     { [ "$standing" = copy ] && ls "$0"/pg_wal/*.history >/dev/null 2>&1; }; then
                     : >"$0/recovery.signal" || exit
                     set -- "$@" -c hot_standby=off -c recovery_min_apply_delay=0

@@ -172,6 +172,13 @@ package final class ChildProcess: Sendable {
         status & 0x7f == 0 ? .code(status >> 8 & 0xff) : .signal(status & 0x7f)
     }
 
+    /// Whether the process has installed a handler for a signal: proc_pid_status(5).
+    package func handles(_ number: Int32) -> Bool {
+        let line = KernelFile.text("/proc/\(pid)/status").split(separator: "\n").first { $0.hasPrefix("SigCgt:") }
+        let mask = line?.split(separator: "\t").last.flatMap { UInt64($0, radix: 16) } ?? 0
+        return mask & 1 << (number - 1) != 0
+    }
+
     /// Sends a signal unless the process has ended.
     package func signal(_ number: Int32) {
         ended.withLock { if $0 == nil { _ = kill(pid, number) } }

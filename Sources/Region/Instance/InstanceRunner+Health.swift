@@ -13,6 +13,8 @@ extension InstanceRunner {
     private static let probeMilliseconds = 5000
     /// An engine that has served is killed after this many probes in a row have timed out.
     private static let silentProbesMax = 6
+    /// The interval between calls of `tendStarting`.
+    private static let startingInterval: Duration = .seconds(3)
 
     func watch(_ driver: VolumeDriver) {
         startThread("driver") { [self] in
@@ -34,6 +36,7 @@ extension InstanceRunner {
     func watchHealth(of process: ChildProcess, on attachment: Attachment) {
         var hasShim = false
         var silentProbes = 0
+        var tended = ContinuousClock.now
         while process.poll() == nil {
             endIfStuck(process)
             if endIfUnreachable(process) { return }
@@ -63,6 +66,10 @@ extension InstanceRunner {
                     guard state.process === process else { return }
                     if state.phase == .available { state.reason = "the engine does not answer: \(text)" }
                     state.progress = text
+                }
+                if tended.elapsed > Self.startingInterval, state.withLock({ $0.phase }) == .recovering {
+                    tended = .now
+                    tendStarting(process)
                 }
                 usleep(5_000)
             }

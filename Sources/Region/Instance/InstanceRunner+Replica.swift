@@ -147,10 +147,29 @@ extension InstanceRunner {
         }
     }
 
-    /// The line of a PostgreSQL secondary's log which says that it can never replicate again. Nil unless the primary is
+    /// Called every few seconds until the engine serves. A PostgreSQL standby waits for the end of every transaction
+    /// with more than 64 subtransactions, and cannot be asked anything meanwhile:
+    /// postgresql.org/docs/15/hot-standby.html#HOT-STANDBY-CAVEATS
+    func tendStarting(_ process: ChildProcess) {
+        guard engine.settings.replication?.isReplica == true else { return }
+        let (said, logBytes) = (endOfStreaming(), LogFile.size(of: engine.logFile))
+        let deafSince = state.withLock { state in
+            // Only a complaint that keeps recurring counts.
+            if said != nil { state.tending.logBytes = logBytes }
+            state.tending.deafSince = said == nil ? nil : state.tending.deafSince ?? .now
+            return state.tending.deafSince
+        }
+        if let said, let deafSince, deafSince.elapsed > Self.deafPatience {
+            return role.part == .reader ? mountAnew(process, said) : fillAnew(process, said)
+        }
+        // It may have to replace the writer that it waits for. The count must not delay noticing that it serves.
+        if role.part == .reader { startThread("nodes") { [self] in countAnsweringNodes() } }
+    }
+
+    /// The line of a PostgreSQL standby's log which says that it can never replicate again. Nil unless its source is
     /// reachable, because this may be the last copy.
     func endOfStreaming() -> String? {
-        guard isSecondary, engine.settings.engine == .postgres,
+        guard engine.settings.engine == .postgres,
             let said = LogFile.tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }),
             PostgresEngine.endsStreaming(said), let source = engine.settings.replication?.source,
             Ports.isListening(source.port, host: source.host)

@@ -269,10 +269,12 @@ package final class InstanceRunner: Sendable {
         try engine.writeGuestList()
         state.withLock { $0.isOutdated = false }
         guard let signal = engine.reloadSignal else { return }
-        if state.withLock({ $0.phase }) == .available { return process.signal(signal) }
-        // A starting engine reloads once it is available, but a reader may need its writer to get that far.
-        if role.part == .reader, let source = engine.settings.replication?.source, source != old.replication?.source {
-            mountAnew(process, "the writer has changed")
+        // A standby may need its new source before it can serve. Without a handler, it has yet to read its settings.
+        let isAvailable = state.withLock { $0.phase == .available }
+        if isAvailable || process.handles(signal) { process.signal(signal) }
+        // A promotion needs a connection, which a standby may not accept without its source.
+        if !isAvailable, old.replication?.isSecondary == true, engine.settings.replication?.isPrimary == true {
+            restartEngine("restarting: this is now the primary cluster")
         }
     }
 
@@ -462,7 +464,7 @@ package final class InstanceRunner: Sendable {
         state.withLock { state in
             state.tending.overrides = engine.settings.overrides
             state.tending.beganWithReaders = engine.settings.replication?.hasReaders == true
-            state.tending.logBytes = logBytes
+            (state.tending.logBytes, state.tending.deafSince) = (logBytes, nil)
         }
         if isSecondary { try engine.prepareSecondary(root: attachment.root) }
         let collector = collector(for: engine)
@@ -493,7 +495,7 @@ package final class InstanceRunner: Sendable {
             countAnsweringNodes()
             throw ReaderWaits(description: obstacle)
         }
-        if exit == .code(1), let said = endOfStreaming() { fillAnew(nil, said) }
+        if exit == .code(1), isSecondary, let said = endOfStreaming() { fillAnew(nil, said) }
         // Report the exit first. A failover need not wait for the remaining processes, because they get fenced.
         let end = noteEnd(exit)
         if engine.needsRecovery(root: attachment.root, after: exit) { driver?.noteEngineCrash() }
