@@ -82,7 +82,8 @@ public struct CompactionPlan: Sendable {
         let deltas = layers.filter { $0.kind == .delta }.sorted { $0.end < $1.end }
         let isCrowded = deltas.count > (isWriterBusy ? limits.deltasWhileBusy : limits.deltas)
         let merge = merge(deltas, horizon, pins, limits, isCrowded: isCrowded, excessReads: excessReads)
-        if isWriterBusy, !isCrowded { return CompactionPlan(step: merge) }
+        // A round comes before any merge. Merges alone would keep the deltas few for ever, and could span its target.
+        if isWriterBusy, !isCrowded, merge == .none { return CompactionPlan(step: .none) }
         var images = layers.filter { $0.kind == .image }.sorted { $0.first < $1.first }
         if images.isEmpty { images = [.nothing] }
         let due = try roundTarget(images, deltas, horizon, limits, force) { isWriterBusy ? 0 : try goneBytes($0) }

@@ -14,6 +14,7 @@ extension LayerMap {
     /// - Parameters:
     ///   - isFull: asked before each block; if so, the block begins the next image
     ///   - finish: ends the image whose chunks were emitted; the descriptor lacks its number and bytes
+    /// - Throws: `notRetained` if a merge has coalesced versions across the target
     public func writeImages(
         of run: [LayerDescriptor], at points: [LSN], reader: some LayerReader<File>, isFull: () -> Bool,
         emit: (PlainChunk) throws -> Void, finish: (LayerDescriptor) throws -> Void
@@ -22,6 +23,9 @@ extension LayerMap {
         let keys = head.first...tail.last
         let old = listed(run)
         let deltas = deltas.filter { $0.layer.end > head.through && $0.layer.start < target }
+        if head.through < target, !deltas.allSatisfy({ $0.layer.answers(target) }) {
+            throw LayerCoreError.notRetained(target)
+        }
         // A pin at which the sources are no longer readable is already lost.
         let sources = run + deltas.map(\.layer)
         let pins = points.dropLast().filter { point in sources.allSatisfy { $0.answers(point) } }

@@ -27,7 +27,8 @@ extension Simulation {
         let (horizon, pins) = readPoints(of: segment, at: node)
         let plan = try CompactionPlan.next(
             layers: layers.all.map(\.layer), horizon: min(horizon, layers.layeredLSN), pins: pins, limits: limits,
-            force: random.chance(1, in: 8), goneBytes: { _ in 0 },
+            force: random.chance(1, in: 8), isWriterBusy: random.chance(1, in: 4),
+            excessReads: UInt64(random.pick(0...3)), goneBytes: { _ in 0 },
             isTouched: { image, after, through in
                 try layers.deltas.contains {
                     try $0.layer.end > after && $0.layer.start < through && $0.file.touches(image)

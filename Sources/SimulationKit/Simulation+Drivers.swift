@@ -131,6 +131,7 @@ extension Simulation {
         switch reply {
         case .acknowledged(let epoch, let scl):
             announce(driver, driver.writer?.acknowledged(group: group, node: node, epoch: epoch, scl: scl))
+            if let actions = driver.writer?.continueResending(group: group, node: node) { perform(actions, of: driver) }
         case .installed(let stamp, let scl):
             guard let outcome = driver.writer?.installed(group: group, node: node, stamp, scl: scl) else { return }
             announce(driver, outcome.vdl)
@@ -203,7 +204,7 @@ extension Simulation {
                 if diesMidway(driver, profile.deaths, in: 150) { return }
                 create(group, on: node, tenure, by: driver)
             case .resend(let group, let node):
-                for header in driver.writer?.resend(group: group, node: node, bytesMax: .max) ?? [] {
+                for header in driver.writer?.resend(group: group, node: node, bytesMax: 1000) ?? [] {
                     append(header, to: node, by: driver)
                 }
             case .opened(let group):

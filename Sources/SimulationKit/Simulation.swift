@@ -125,6 +125,7 @@ package final class Simulation {
         }
         (limits.deltaBytes, limits.imageBytes, limits.roundBytes) = (1000, 400, 4000)
         (limits.deltas, limits.mergeWidth) = (random.pick(2...4), random.pick(2...4))
+        (limits.deltasWhileBusy, limits.deltasPerRead) = (2 * limits.deltas, 1)
         historyBytes = random.pick([0, 1000, 4000, 16000])
         for id in mounts.indices { queue.schedule(.mountTick(id), at: 0) }
         for index in nodes.indices { scheduleTick(index) }

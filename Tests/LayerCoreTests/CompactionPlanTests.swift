@@ -91,6 +91,18 @@ import VolumeModel
         #expect(step(layers, reads: .max, horizon: 15) == .merge(Array(layers[2...]), points: [LSN(15)]))
     }
 
+    @Test func `with a busy writer, reads start and finish rounds instead of merging`() {
+        func step(_ layers: [LayerDescriptor]) -> CompactionPlan.Step {
+            #expect(plan(layers, isWriterBusy: true).step == .none)
+            return plan(layers, isWriterBusy: true, excessReads: .max).step
+        }
+        let large = (1...4).map { delta(10 + $0, UInt64($0) * 10, 100 << 20) }
+        #expect(step(large) == .image(run: [.nothing], points: [LSN(40)]))
+        let small = (1...4).map { delta(10 + $0, UInt64($0) * 10, 1000) }
+        let images = [image(1, 20, 0...9), image(2, 0, 10...(.max))]
+        #expect(step(small + images) == .image(run: [images[1]], points: [LSN(20)]))
+    }
+
     @Test func `a merge avoids spanning the horizon if other deltas can be merged`() {
         var layers = (1...9).map { delta(10 + $0, UInt64($0) * 10, 5000) } + [image(1, 0, 0...(.max), bytes: 1 << 30)]
         for index in 0..<4 { layers[index].bytes = 9000 }
