@@ -152,15 +152,17 @@ extension InstanceRunner {
     /// postgresql.org/docs/15/hot-standby.html#HOT-STANDBY-CAVEATS
     func tendStarting(_ process: ChildProcess) {
         guard engine.settings.replication?.isReplica == true else { return }
-        let (said, logBytes) = (endOfStreaming(), LogFile.size(of: engine.logFile))
-        let deafSince = state.withLock { state in
-            // Only a complaint that keeps recurring counts.
-            if said != nil { state.tending.logBytes = logBytes }
-            state.tending.deafSince = said == nil ? nil : state.tending.deafSince ?? .now
-            return state.tending.deafSince
-        }
-        if let said, let deafSince, deafSince.elapsed > Self.deafPatience {
-            return role.part == .reader ? mountAnew(process, said) : fillAnew(process, said)
+        if let said = endOfStreaming() {
+            // Only a complaint that recurs counts. Other lines, such as refused logins, may hide it at times.
+            let logBytes = LogFile.size(of: engine.logFile)
+            let first = state.withLock { state in
+                let first = state.tending.deafSince ?? .now
+                (state.tending.deafSince, state.tending.logBytes) = (first, logBytes)
+                return first
+            }
+            if first.elapsed > Self.deafPatience {
+                return role.part == .reader ? mountAnew(process, said) : fillAnew(process, said)
+            }
         }
         // It may have to replace the writer that it waits for. The count must not delay noticing that it serves.
         if role.part == .reader { startThread("nodes") { [self] in countAnsweringNodes() } }
