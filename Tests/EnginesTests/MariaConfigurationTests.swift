@@ -235,6 +235,7 @@ import Testing
         #expect(progress("No", "Yes", ["Last_IO_Errno": "2003"]).divergence == nil)
         #expect(progress("Connecting", "No", ["Last_SQL_Errno": "1062"]).divergence == nil)
         #expect(progress("Yes", "No", ["Last_SQL_Errno": "1062"]).divergence != nil)
+        #expect(progress("Yes", "No", ["Last_SQL_Errno": "1205"]).divergence == nil)
         #expect(progress("No", "Yes", ["Last_IO_Errno": "1236"]).divergence != nil)
     }
 

@@ -31,11 +31,11 @@ final class MariaLink: EngineLink {
     private let authority: String?
     /// Reader: the time of the latest writer start that has been replayed; empty if none was logged.
     private var writerStart: String?
-    /// The latest heartbeat that has been replayed, when to look for locks if no other follows, and how many looks in a
+    /// The latest heartbeat that has been replayed, when to look for a cause if no other follows, and how many looks in a
     /// row have found one.
     private var replayed: (beat: Int64?, due: ContinuousClock.Instant, sightings: Int)?
-    /// How long a client's lock may hold up replay. Aurora restarts a reader that is this far behind.
-    private static let lockPatience = Duration.seconds(60)
+    /// How long replay may stand still. Aurora restarts a reader that is this far behind.
+    private static let stallPatience = Duration.seconds(60)
     /// Replay may have stood still for another reason, and then meet a lock that is held only briefly.
     private static let sightingsMin = 3
     /// Reader: replay did not stop in time. The session still awaits that answer, so it cannot be used.
@@ -145,7 +145,9 @@ final class MariaLink: EngineLink {
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start ?? "") } ?? problemOfRecovery()
             if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }
-            if state.dead == nil, try isLockedOut(at: beat) { state.dead = "a client's lock is blocking replay" }
+            if state.dead == nil, let now, try isStalled(at: beat, while: { try hasBacklog(now) }) {
+                state.dead = "replay is held up by a client's lock or a long statement"
+            }
         } else {
             try secondary.judge(&state, now, start: start)
             // A switchover compares positions, so those before and after a reset must differ. If no heartbeat has
@@ -153,19 +155,24 @@ final class MariaLink: EngineLink {
             state.position = state.position.map { $0 &+ (resets << 56) }
             if state.isAtEnd, try isHistoryNew() { state.isAtEnd = false }
             // Unlike a reader it is not restarted, because its relay log may have the last copy of some commits.
-            if try isLockedOut(at: beat) {
+            if try isStalled(at: beat, while: { try !blockedWorkers().isEmpty }) {
                 try secondary.endSessions(Self.isClient(besides: replication.settings.account))
             }
         }
         return state
     }
 
-    /// Whether replay has stood still for too long and is waiting for a lock, which an idle transaction can hold.
-    private func isLockedOut(at beat: Int64?) throws -> Bool {
-        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now + Self.lockPatience, 0) }
+    /// Whether something has arrived that is not replayed yet.
+    private func hasBacklog(_ now: MariaProgress) throws -> Bool {
+        try session.run("SELECT MASTER_GTID_WAIT('\(now.received)', 0) AS result").first?["result"] == "-1"
+    }
+
+    /// Whether replay has stood still for too long, and a cause has been seen several times in a row.
+    private func isStalled(at beat: Int64?, while hasCause: () throws -> Bool) throws -> Bool {
+        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now + Self.stallPatience, 0) }
         guard let replayed, replayed.due < .now else { return false }
         // InnoDB refreshes its transaction list only if nobody has read it for 0.1 s.
-        let sightings = try blockedWorkers().isEmpty ? 0 : replayed.sightings + 1
+        let sightings = try hasCause() ? replayed.sightings + 1 : 0
         self.replayed = (beat, .now + .seconds(1), sightings)
         return sightings >= Self.sightingsMin
     }

@@ -20,8 +20,10 @@ package struct MariaProgress {
     var received: GTIDPosition { GTIDPosition(row["Gtid_IO_Pos"] ?? "") }
 
     /// A failure although the source responds: its events cannot be applied, or it lacks the next ones
-    /// (ER_MASTER_FATAL_ERROR_READING_BINLOG).
-    package var divergence: String? { isReceiving || row["Last_IO_Errno"] == "1236" ? failure : nil }
+    /// (ER_MASTER_FATAL_ERROR_READING_BINLOG). ER_LOCK_WAIT_TIMEOUT is none: replay can simply be started again.
+    package var divergence: String? {
+        (isReceiving && row["Last_SQL_Errno"] != "1205") || row["Last_IO_Errno"] == "1236" ? failure : nil
+    }
 
     /// The error that stopped replication. Both threads retry transient errors, so a stopped one will not resume by
     /// itself.

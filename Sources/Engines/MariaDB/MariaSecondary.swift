@@ -101,6 +101,8 @@ struct MariaSecondary {
     /// Kills replay threads that have long been blocked by a prepared transaction with no session. They would block a
     /// shutdown too.
     private func endHopelessWait() throws {
+        // A transaction that is being rolled back after a crash has no session either, but does end.
+        guard try !session.prepared().isEmpty else { return }
         try endSessions(
             """
             user = 'system user' AND time > \(Self.lockSecondsMax) AND id IN (

@@ -13,7 +13,7 @@ from harness.regions import AWAY, HOME, THIRD, Regions
 from maria_bank import Bank, create
 from maria_commits import SCHEMA, MariaCommitter
 from maria_compare import compare, covers
-from maria_wire import Lost, ServerError
+from maria_wire import Connection, Lost, ServerError
 
 # A column of SHOW SLAVE STATUS.
 GTID_IO_POS = 43
@@ -198,6 +198,28 @@ def test_replay_that_waits_for_a_prepared_transaction_does_not_wait_for_ever(reg
     until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_primary(HOME)
     agree(regions, HOME, AWAY)
+
+
+@pytest.mark.long
+def test_replay_waits_for_a_long_rollback_after_a_crash(regions):
+    volume, rows = regions.status(AWAY)["volume"], 3_000_000
+    with Connection(regions.url(HOME), timeout=600) as connection:
+        connection.execute("CREATE TABLE commits.large (n INT PRIMARY KEY, v INT, KEY (v))")
+        connection.execute(f"INSERT INTO commits.large SELECT seq, CRC32(seq) >> 2 FROM commits.seq_1_to_{rows}")
+        connection.execute("UPDATE commits.large SET v = v + 1")
+
+    def is_far_into_the_update():
+        with regions.connect(AWAY) as connection:
+            changed = connection.value(
+                "SELECT IFNULL(MAX(trx_rows_modified), 0) FROM information_schema.innodb_trx WHERE trx_rows_locked > 1000")
+        return int(changed) > rows * 0.8
+    until("most of the update is replayed", is_far_into_the_update, 600, pause=0.3)
+    regions.by_name[AWAY].fault("crash-writer", "--cluster", regions.status(AWAY)["id"])
+    with Connection(regions.url(HOME), timeout=600) as connection:
+        connection.execute("DROP TABLE commits.large")
+        connection.execute("INSERT INTO commits.heard (n) VALUES (-77)")
+    until("it has caught up", lambda: -77 in regions.numbers(AWAY), 600, pause=1)
+    assert regions.status(AWAY)["volume"] == volume
 
 
 def test_a_lost_region_is_replaced_with_all_received_data_and_rejoins_as_a_secondary(regions):

@@ -349,6 +349,23 @@ def test_a_failover_does_not_strand_a_reader_whose_replay_is_blocked(make_maria)
 
 
 @pytest.mark.long
+def test_a_reader_that_would_replay_for_days_is_remounted(make_maria):
+    """Without a key, a replica scans the table for every row."""
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    region.command("instance", "add")
+    readers = available(region, 1)["readers"]
+    with region.connect() as writer:
+        writer.execute("CREATE DATABASE t")
+        writer.execute("CREATE TABLE t.t AS SELECT seq AS n, 0 AS v FROM t.seq_1_to_300000")
+        writer.execute("UPDATE t.t SET v = 1")
+    await_remounts(region, readers)
+    with Connection(region.cluster()["readers"][0]["url"]) as reader:
+        assert int(reader.value("SELECT SUM(v) FROM t.t")) == 300000
+    region.down()
+
+
+@pytest.mark.long
 def test_the_first_logged_start_of_a_writer_counts_as_a_restart(make_maria):
     """A writer that already has a binlog does not restart for its first reader."""
     region = make_maria(arguments=["--no-api"])
