@@ -107,6 +107,21 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
         assert next_one.execute("SELECT count(*) FROM pg_listening_channels()").fetchone()[0] == 0
 
 
+def test_a_copy_that_stalls_is_disconnected_but_a_slow_one_is_not(limited):
+    cluster = limited(pool="idle_client_timeout_seconds: 2, ")
+    with contextlib.closing(cluster.connect()) as c:
+        c.execute("CREATE TEMPORARY TABLE copied (n int)")
+        c.pgconn.exec_(b"COPY copied FROM STDIN")
+        # For twice the timeout.
+        for _ in range(16):
+            time.sleep(0.25)
+            c.pgconn.put_copy_data(b"1\n")
+            c.pgconn.flush()
+        assert [x for x in cluster.show("clients") if x["user"] == "app"]
+        assert until(lambda: not [x for x in cluster.show("clients") if x["user"] == "app"], 10)
+        assert cluster.none_borrowed()
+
+
 def test_a_client_that_stops_reading_is_disconnected_but_a_slow_one_is_not(limited):
     cluster = limited(pool="idle_client_timeout_seconds: 3, ")
     with cluster.connect() as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:

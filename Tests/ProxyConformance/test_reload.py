@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reloading the configuration while clients are connected, and querying the proxy from the command line."""
-import contextlib, itertools, json, re, select, socket, subprocess, threading, time
+import concurrent.futures, contextlib, itertools, json, re, select, socket, subprocess, threading, time
 
 import psycopg
 import pymysql
@@ -234,6 +234,24 @@ def test_clients_stay_when_passwords_change(cluster):
             change("app", "pw")
             cluster.reconfigure(text)
             assert until(lambda: gets_in(cluster), 10)
+
+
+def test_waiting_clients_stay_when_the_password_changes_on_the_server_first(cluster):
+    with cluster.primary.connect() as direct, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.connect()) for _ in range(8)]
+        direct.execute("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'app'")
+        assert until(lambda: gets_in(cluster), 10)
+        # Each of the proxy's threads has a pool of its own.
+        for client in clients:
+            with contextlib.suppress(psycopg.OperationalError):
+                client.execute("SELECT 1")
+            client.execute("SELECT 1")
+        direct.execute("ALTER ROLE app PASSWORD 'next'")
+        try:
+            with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+                list(pool.map(lambda client: client.execute("SELECT pg_sleep(0.2)"), clients))
+        finally:
+            direct.execute("ALTER ROLE app PASSWORD 'app'")
 
 
 def test_a_password_that_the_server_does_not_know_gets_no_pooled_backend(cluster):

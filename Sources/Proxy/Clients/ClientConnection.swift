@@ -257,9 +257,9 @@ class ClientConnection: RelayEnd {
     /// Records that a request is sent to the backend that the client already holds.
     @inline(__always)
     final func noteSent() {
-        guard askedAt == 0 else { return }
-        askedAt = Uptime.now()
-        lentAt = askedAt
+        // A COPY or a cursor may go on for hours before its request counts as answered.
+        lastActive = Uptime.now()
+        if askedAt == 0 { (askedAt, lentAt) = (lastActive, lastActive) }
     }
 
     /// Records when a client that had to wait after `noteAsked` got its backend.

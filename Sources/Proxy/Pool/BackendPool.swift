@@ -419,9 +419,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         forgetOpening(connection)
         let isPermanent = Backend.isPermanent(error)
         if isPermanent { Backend.forgetWelcomes(common) }
+        // When the password has changed on the server first, the open connections still serve everyone in turn.
+        let canServe = connections.values.contains { $0.isOpen && $0.client?.isPinned != true }
         // Split reads fall back to the writer instead of waiting for a reader.
-        if isPermanent || key.isSplit { dismissAll(error) }
-        if isPermanent { return }
+        if isPermanent && !canServe || key.isSplit { dismissAll(error) }
+        if isPermanent { return canServe ? retryLater() : () }
         if Backend.isServerFull(error) {
             // The budget now paces the attempts. A long backoff would keep this pool out of its queue.
             group.shared.budget.noteFull(connection.target.description, now: Uptime.now())

@@ -30,7 +30,11 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     override var cancelSecret: [UInt8] { secret }
     var isPinned: Bool { session?.isPinned ?? false }
     override var isInTransaction: Bool { session?.isInTransaction ?? false }
-    override var owesAnswer: Bool { backend?.session?.isQuiet == false }
+    /// During `COPY FROM STDIN` it is the client's turn, unless the server is behind.
+    override var owesAnswer: Bool {
+        guard let backend, let state = backend.session else { return false }
+        return !state.isQuiet && !(state.copyIn && backend.isWritable)
+    }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {
         login = PostgresClientLogin(policy: listener.policy)

@@ -53,7 +53,7 @@ public final class PostgresBackendSession {
     /// After an error the server ignores everything up to the next Sync, and so do we.
     var skipsUntilSync = false
     /// The server is receiving COPY data.
-    var copyIn = false
+    public internal(set) var copyIn = false
     /// A Sync was sent during a COPY of the current batch, and no response to it is expected.
     var hasIgnoredSync = false
     /// A COPY has failed, perhaps before the server read such a Sync. It would then answer it after all, and nothing
