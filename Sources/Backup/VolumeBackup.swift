@@ -150,8 +150,8 @@ package final class VolumeBackup: Sendable {
         return (left, expected.lost(among: present))
     }
 
-    /// Removes the oldest first. A shorter retention period can expire thousands, so backups get their turns in between,
-    /// after each of which the choice is made anew.
+    /// Removes the oldest first. A shorter retention period can expire thousands, so backups may run in between.
+    /// The choice is made anew each time.
     private func removePoints(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
         -> (chosen: Set<UInt64>, kept: [RestorePoint], before: (owner: String?, loads: Int))
     {

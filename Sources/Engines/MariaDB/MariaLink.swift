@@ -31,8 +31,8 @@ final class MariaLink: EngineLink {
     private let authority: String?
     /// Reader: the time of the latest writer start that has been replayed; empty if none was logged.
     private var writerStart: String?
-    /// The latest heartbeat that has been replayed, when to look for a cause if no other follows, and how many looks in a
-    /// row have found one.
+    /// The latest heartbeat that has been replayed, when to look for a cause if no other follows, and how many looks in
+    /// a row have found one.
     private var replayed: (beat: Int64?, due: ContinuousClock.Instant, sightings: Int)?
     /// How long replay may stand still. Aurora restarts a reader that is this far behind.
     private static let stallPatience = Duration.seconds(60)

@@ -147,7 +147,7 @@ package final class GroupTail: Sendable {
                 guard let plain = open(header) else {
                     throw CallFailure("cannot decrypt the part of \(volume) \(group) that ends at \(header.end)")
                 }
-                // Not under the lock that commits take: another thread may hold the index's for a layer's worth of work.
+                // Not under the lock that commits take: the index's may be held while a whole layer is dropped.
                 index.append(header, plain)
                 isCurrent = state.withLock { state in
                     // Another reader may have started over from a lower floor.
