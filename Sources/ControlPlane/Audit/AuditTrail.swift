@@ -45,7 +45,6 @@ package final class AuditTrail: Sendable {
         try writer.withLock { writer in
             // Under steady traffic the queue is never empty.
             var left = queue.withLock { $0.count }
-            var hasMore = false
             while left > 0, let records = queue.withLock({ $0.next }) {
                 if try writer.append(records) {
                     logger.warning(
@@ -53,13 +52,10 @@ package final class AuditTrail: Sendable {
                         metadata: ["directory": "\(log.directory)"])
                 }
                 left -= records.count
-                hasMore = queue.withLock { queue in
-                    queue.removeFirst(records.count)
-                    return queue.count > 0
-                }
+                queue.withLock { $0.removeFirst(records.count) }
             }
             // `note` rings only for an empty queue.
-            if hasMore { bell.signal() }
+            if queue.withLock({ $0.count }) > 0 { bell.signal() }
         }
     }
 
