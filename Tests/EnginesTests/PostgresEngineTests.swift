@@ -80,7 +80,8 @@ import Testing
         }
         for state in ["in production", "shut down", "in crash recovery"] {
             #expect(try !start(state).isStandby)
-            #expect(try !start(state, isGlobal: true).line.contains("restore_command"))
+            let primary = try start(state, isGlobal: true)
+            #expect(!primary.isStandby && !primary.line.contains("restore_command"))
         }
     }
 
