@@ -114,6 +114,21 @@ extension SegmentMachine {
         return LSN(needed.value - 1)
     }
 
+    /// Forgets old parts beyond a hole, so that the journal need not keep them. O(parts beyond the hole).
+    ///
+    /// The newest part that this tenure's writer has made durable stays. The write quorum that acknowledged it has all
+    /// earlier ones, and does not include this segment, whose SCL ends at the hole.
+    /// - Returns: the end of the last part forgotten, if any
+    public mutating func forgetBacklog(into actions: inout [SegmentAction]) -> LSN? {
+        // Parts that follow a lost one may have been acknowledged.
+        guard lost.isEmpty,
+            let kept = loose.lastIndex(where: { $0.header.end <= knownVDL && $0.header.epoch == tenure.epoch })
+        else { return nil }
+        for entry in loose[..<kept] { actions.append(.discard(entry.header)) }
+        defer { loose.removeFirst(kept) }
+        return loose[..<kept].last?.header.end
+    }
+
     /// A peer's layers up to its floor have been copied and are on disk.
     /// - Returns: false if they are of no use any more; the host may delete them.
     public mutating func installSnapshot(_ snapshot: Floor, into actions: inout [SegmentAction]) -> Bool {

@@ -157,8 +157,14 @@ extension Simulation {
 
     private func fillDisk() {
         totals.fullDisks += 1
-        let node = nodes[random.pick(0...(nodes.count - 1))]
-        node.fullUntil = now + UInt64(random.pick(5000...60000))
+        let index = random.pick(0...(nodes.count - 1))
+        nodes[index].fullUntil = now + UInt64(random.pick(5000...60000))
+        guard nodes[index].isUp else { return }
+        for case let segment? in nodes[index].segments {
+            var actions: [SegmentAction] = []
+            if segment.machine.forgetBacklog(into: &actions) != nil { totals.forgottenBacklogs += 1 }
+            perform(&actions, of: segment, at: index, payload: 0)
+        }
     }
 
     /// Corrupts one copy of a flushed part, provided that enough good copies remain.

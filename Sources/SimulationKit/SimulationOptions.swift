@@ -72,6 +72,7 @@ package struct SimulationTotals: Sendable, Hashable {
     package var tornRecords = 0
     package var failedFlushes = 0
     package var fullDisks = 0
+    package var forgottenBacklogs = 0
     package var rottenRecords = 0
     package var lostDisks = 0
     /// Storage processes that lost the disks of all their nodes at once.
@@ -127,7 +128,7 @@ package struct SimulationTotals: Sendable, Hashable {
         ("driverPauses", \.driverPauses), ("nodeCrashes", \.nodeCrashes), ("lostMessages", \.lostMessages),
         ("doubledMessages", \.doubledMessages), ("lateMessages", \.lateMessages), ("partitions", \.partitions),
         ("slowNodes", \.slowNodes), ("powerFailures", \.powerFailures), ("tornRecords", \.tornRecords),
-        ("failedFlushes", \.failedFlushes), ("fullDisks", \.fullDisks),
+        ("failedFlushes", \.failedFlushes), ("fullDisks", \.fullDisks), ("forgottenBacklogs", \.forgottenBacklogs),
         ("rottenRecords", \.rottenRecords), ("lostDisks", \.lostDisks), ("lostProcesses", \.lostProcesses),
         ("lostWriteQuorums", \.lostWriteQuorums), ("absentZones", \.absentZones),
         ("replacements", \.replacements), ("reversals", \.reversals),

@@ -20,8 +20,8 @@ final class HostedSegment: @unchecked Sendable {
     /// The segment is too far behind and is queued for a copy, which may take hours. It skips parts beyond its hole:
     /// they would count toward no commit and fill the journal, and the copied layers will contain them.
     var awaitsCopy = false
-    /// It has a hole while memory is nearly full, or its node came back with much log beyond one, as after a copy that
-    /// filled its disk. It skips such parts until a copy succeeds or the hole closes.
+    /// It has a hole while memory or the journal's disk is full, or its node came back with much log beyond one, as
+    /// after a copy that filled its disk. It skips such parts until a copy succeeds or the hole closes.
     var isBacklogged = false
     /// Where reads have found its layers damaged, and the places that were sound at a second look.
     var suspects: Set<ScrubPosition> = []

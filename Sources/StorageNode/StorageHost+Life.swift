@@ -5,6 +5,7 @@ internal import Foundation
 internal import LayerStore
 internal import Locks
 internal import Logging
+internal import NIOCore
 internal import SegmentCore
 internal import Synchronization
 internal import Threads
@@ -24,9 +25,14 @@ extension StorageHost {
         try loadLineage()
         let zones = Set(nodes.map(\.zone))
         var stranger: NodeID?
+        var unchecked = 0
         let report = try device.withLock { device throws(StorageFailure) in
             let report = try device.journal.replay { entry in
                 if zones.contains(entry.segment.node.zone) { replay(entry) } else { stranger = entry.segment.node }
+                unchecked += entry.payload?.readableBytes ?? 0
+                guard unchecked > configuration.tailBytesMax else { return }
+                unchecked = 0
+                dropBacklogs()
             }
             note(lost: report.lost)
             state.withLock { state in
@@ -42,11 +48,13 @@ extension StorageHost {
         self.server.withLock { $0 = server }
         try device.withLock { device throws(StorageFailure) in try rotate(&device) }
         checkLayers(of: nodes)
+        let behind = state.withLock { $0.withdrawSegmentsLackingPayloads(of: Set($0.nodes)) }
         settle()
         logger.info("journal replayed", metadata: ["entries": "\(report.entries)"])
         server.start()
         state.withLock { $0.listeningSince = bx_monotonic_ns() }
         links.start()
+        endCopies(of: behind)
         startWork("lineage") { [self] in runLineage() }
         startWork("gossip") { [self] in runTicks() }
         startWork("layers") { [self] in runLayers() }
@@ -129,6 +137,13 @@ extension StorageHost {
                 state.releasePayload(header, of: segment)
             }
         }
+    }
+
+    /// During the replay at start-up, frees what segments have collected beyond a hole. A copy may have left gigabytes.
+    private func dropBacklogs() {
+        // Back-pressure keeps any other journal below this. Its holes may close later in the replay.
+        guard bytesHeld > 2 * configuration.tailBytesMax else { return }
+        for key in state.withLock({ $0.unlayered }) { dropTail(key) { $0.machine.hasHoles } }
     }
 
     /// Forgets replayed payloads that no segment holds: their parts are in layers by now, or annulled.

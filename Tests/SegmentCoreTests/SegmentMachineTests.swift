@@ -36,6 +36,29 @@ private typealias F = SegmentFixture
         #expect(!segment.machine.hasHoles)
     }
 
+    @Test func `a backlog is forgotten up to the newest part that the writer has made durable elsewhere`() {
+        var (segment, actions) = (F(), [SegmentAction]())
+        for start: UInt64 in [0, 20, 30, 40, 50] { _ = segment.append(F.part(1, start, start + 10), vdl: start) }
+        #expect(segment.machine.forgetBacklog(into: &actions) == LSN(40))
+        #expect(actions == [.discard(F.part(1, 20, 30)), .discard(F.part(1, 30, 40))])
+        #expect(segment.machine.retained.map(\.end) == [LSN(10), LSN(50), LSN(60)])
+    }
+
+    @Test(arguments: [false, true])
+    func `parts that may have counted toward a quorum are not forgotten`(isByTakeover: Bool) {
+        var (segment, actions) = (F(), [SegmentAction]())
+        for start: UInt64 in isByTakeover ? [0, 20, 30, 40] : [0, 10, 20, 30, 40] {
+            _ = segment.append(F.part(1, start, start + 10), vdl: start)
+        }
+        _ = segment.flush()
+        if isByTakeover {
+            _ = segment.tell(.install(F.tenure(2, from: 50, bound: 100, after: F.tenure(1).truncations)))
+        } else {
+            segment.machine.corrupted(end: LSN(20), into: &actions)
+        }
+        #expect(segment.machine.hasHoles && segment.machine.forgetBacklog(into: &actions) == nil)
+    }
+
     @Test func `a duplicate part is stored once and acknowledged again`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))

@@ -14,6 +14,7 @@ internal import VolumeModel
 package final class SegmentImporter {
     private let store: LayerStore
     private let description: SegmentDescription
+    private let mayUse: ((UInt64) -> Bool)?
     private var made: [LiveLayer] = []
     private var index = 0
     private var writer: LayerWriter?
@@ -24,7 +25,7 @@ package final class SegmentImporter {
 
     /// - Throws: `badImport` if the description makes no sense, if both segments lack one of its layers, or while a
     ///   compaction or another import is under way.
-    init(_ store: LayerStore, _ description: SegmentDescription) throws {
+    init(_ store: LayerStore, _ description: SegmentDescription, mayUse: ((UInt64) -> Bool)?) throws {
         try Self.check(description)
         var description = description
         let own = store.export().description
@@ -38,6 +39,7 @@ package final class SegmentImporter {
         }
         self.store = store
         self.description = description
+        self.mayUse = mayUse
         guard store.becomeBusy() else { throw LayerStoreError.badImport("the segment is busy") }
         isUnderWay = true
         try skipEmptyLayers()
@@ -83,6 +85,7 @@ package final class SegmentImporter {
         }
         let writer = try self.writer ?? store.newWriter()
         self.writer = writer
+        writer.mayUse = mayUse
         try stream.append(bytes) { try writer.append($0) }
         if received == description.streamBytes[index] { try endLayer() }
     }
@@ -147,7 +150,11 @@ extension SegmentDescription {
 extension LayerStore {
     /// Begins to replace all layers by those of a peer's export. Blocks compaction until the import is finished or
     /// dropped.
-    package func importer(_ description: SegmentDescription) throws -> SegmentImporter {
-        try SegmentImporter(self, description)
+    /// - Parameter mayUse: whether to go on writing, given the bytes that are free on the disk. If not, that fails with
+    ///   ENOSPC.
+    package func importer(
+        _ description: SegmentDescription, mayUse: ((_ free: UInt64) -> Bool)? = nil
+    ) throws -> SegmentImporter {
+        try SegmentImporter(self, description, mayUse: mayUse)
     }
 }

@@ -49,15 +49,18 @@ extension StorageHost {
 
     /// A new journal file that starts with every segment's state.
     func rotate(_ device: inout Device) throws(StorageFailure) {
-        let (entries, released) = state.withLock { state in
-            (
-                checkpoint(of: state.segments.keys.sorted(), in: state),
-                state.absentees.isEmpty ? state.segments.mapValues(\.machine.releasedByCheckpoint) : nil
-            )
-        }
+        let entries = state.withLock { checkpoint(of: $0.segments.keys.sorted(), in: $0) }
         do { try device.journal.rotate(checkpoint: entries) } catch {
             // The journal may have filled its disk, and no new floor can be written to release its files.
-            guard let released else { throw error }
+            let found = state.withLock { state -> ([JournalEntry], [SegmentID: LSN])? in
+                guard state.absentees.isEmpty else { return nil }
+                for segment in state.segments.values where forgetBacklog(of: segment, in: &state) {
+                    segment.isBacklogged = true
+                }
+                let entries = checkpoint(of: state.segments.keys.sorted(), in: state)
+                return (entries, state.segments.mapValues(\.machine.releasedByCheckpoint))
+            }
+            guard let (entries, released) = found else { throw error }
             try device.journal.makeRoom(checkpoint: entries) { released[$0] }
             try device.journal.rotate(checkpoint: entries)
         }

@@ -43,6 +43,17 @@ extension StorageHost {
         }
     }
 
+    /// Gives up the parts that a segment has collected beyond a hole, as during a copy. They pin every journal file
+    /// since. Its next copy asks for layers that contain them.
+    /// - Returns: whether there were any
+    @discardableResult
+    func forgetBacklog(of segment: HostedSegment, in state: inout State) -> Bool {
+        var end: LSN?
+        withMachine(segment.id, in: &state) { end = $0.forgetBacklog(into: &$1) }
+        segment.passedOver = max(segment.passedOver, end ?? .zero)
+        return end != nil
+    }
+
     // MARK: - Nodes that are out
 
     private func carryOver(_ carried: inout [Absentee: ClosedRange<UInt64>]) throws(StorageFailure) {
@@ -112,8 +123,8 @@ extension StorageHost {
                 for id in ids where state.isReady(id.node) {
                     // The entry of a part that is known to be damaged stays in place.
                     guard let segment = state.segments[id], segment.machine.lost.isEmpty else { continue }
-                    // So does a backlog, which may be gigabytes and is obsolete after the copy.
-                    if !(segment.isBacklogged && segment.isCopying) { idle.note(segment) }
+                    // So does a long backlog, which may be gigabytes and is obsolete after the copy.
+                    if !segment.isCopying || segment.backlogBytes <= configuration.tailBytesMax { idle.note(segment) }
                 }
                 return idle
             }

@@ -93,9 +93,10 @@ extension StorageHost {
         return merged
     }
 
-    /// Whether a merge may go on. A cut that finds the disk full takes its node out, and the nodes may share one disk.
-    private func leavesRoomForCuts(free: UInt64) -> Bool {
-        // For what arrives, and what the merge writes, until the next check.
+    /// Whether a merge or a copy may go on. A cut that finds the disk full takes its node out, and the nodes may share
+    /// one disk.
+    func leavesRoomForCuts(free: UInt64) -> Bool {
+        // For what arrives, and what is written, until the next check.
         let margin = 4 << 20
         func fits(_ bytes: Int) -> Bool { free > (bytes + margin) * nodes.count }
         // The first test spares the lock.

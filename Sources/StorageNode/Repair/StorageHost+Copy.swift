@@ -46,6 +46,10 @@ extension StorageHost {
         } catch {
             guard !isStopping else { return }
             logger.error("cannot copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
+            state.withLock { state in
+                guard state.segments[id] === segment, segment.backlogBytes > configuration.layerBytes else { return }
+                forgetBacklog(of: segment, in: &state)
+            }
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
             try? endCopy(of: segment, patience: 1)
             state.withLock { _ in segment.isCopying = false }
@@ -81,7 +85,7 @@ extension StorageHost {
         }
         var description = try SegmentDescription(decoding: &answer)
         description.layeredLSN = max(description.layeredLSN, own.lsn)
-        let importer = try segment.layers.importer(description)
+        let importer = try segment.layers.importer(description, mayUse: leavesRoomForCuts)
         while let (layer, offset) = importer.wanted {
             guard !isStopping else { throw CallFailure("the process is stopping") }
             do {

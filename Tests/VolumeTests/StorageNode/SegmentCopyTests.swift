@@ -270,6 +270,66 @@ private typealias F = HostFixture
         }
     }
 
+    /// a2: | copies, and journals parts ...... | the journal's disk is full | skips parts ... | copies again
+    @Test func `a copy that fills the journal's disk holds up no other node`() throws {
+        let (hasBegun, mayGoOn) = (Latch(), Latch())
+        @Sendable func pause(_ step: StoreStep) {
+            guard step == .layerCreated, F.isOnThread("copy") else { return }
+            hasBegun.open()
+            _ = mayGoOn.wait(.seconds(120))
+        }
+        try F.run(layerBytes: 1 << 10, journalFilesMax: 2, onLayerStep: pause) { fixture in
+            defer { mayGoOn.open() }
+            var end = try fallBehind(in: fixture)
+            try #require(hasBegun.wait(.seconds(30)))
+            while fixture.host.journalStatistics().files < 6 { end = try commit(after: end, in: fixture) }
+            // No further file can be made.
+            try FileManager.default.createDirectory(
+                atPath: fixture.directory + "/journal/spare-ahead.new", withIntermediateDirectories: false)
+            let full = fixture.host.journalStatistics().bytes + (8 << 20)
+            while fixture.host.journalStatistics().bytes < full { end = try commit(after: end, in: fixture) }
+            mayGoOn.open()
+            fixture.tell(F.a1, .vdl(end, epoch: .none))
+            #expect(try content(of: F.a1, at: end, in: fixture) == content(of: F.a2, at: end, in: fixture))
+        }
+    }
+
+    @Test func `copies that keep failing at the peer do not pin the journal`() throws {
+        let isFailing = Atomic(true)
+        @Sendable func fail(_ step: StoreStep) throws {
+            if step == .layerCreated, F.isOnThread("copy"), isFailing.load(ordering: .relaxed) {
+                throw CancellationError()
+            }
+        }
+        try F.run(layerBytes: 1 << 10, onLayerStep: fail) { fixture in
+            var end = try fallBehind(in: fixture)
+            while fixture.host.journalStatistics().bytes < 4 << 20 { end = try commit(after: end, in: fixture) }
+            try fixture.wait { fixture.host.journalStatistics().files <= 2 }
+            isFailing.store(false, ordering: .relaxed)
+            fixture.tell(F.a1, .vdl(end, epoch: .none))
+            #expect(try content(of: F.a1, at: end, in: fixture) == content(of: F.a2, at: end, in: fixture))
+        }
+    }
+
+    /// Adds a2 once a1 has layers, so that it needs a copy. Returns the end of the log.
+    private func fallBehind(in fixture: HostFixture) throws -> LSN {
+        fixture.install(F.both, on: F.a1)
+        let end = try fixture.append(100, after: .zero, to: [F.a1])
+        try fixture.wait { fixture.segment(of: F.a1)?.layered ?? 0 > 0 }
+        fixture.install(F.both, on: F.a2)
+        return end
+    }
+
+    /// Sends both nodes a part until a1 has it, as a writer would.
+    private func commit(after previous: LSN, in fixture: HostFixture) throws -> LSN {
+        var end = previous
+        try fixture.wait {
+            end = try fixture.append(after: previous, to: F.both)
+            return fixture.segment(of: F.a1)?.scl == end.value
+        }
+        return end
+    }
+
     @Test func `a repair that fails is repeated without another read of the damage`() throws {
         let hasFailed = Atomic(false)
         @Sendable func failOnce(_ step: StoreStep) throws {

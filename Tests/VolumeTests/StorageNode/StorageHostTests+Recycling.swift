@@ -325,20 +325,35 @@ extension StorageHostTests {
 
     @Test func `a long backlog of a node that is down is not rewritten after every layer`() throws {
         try Self.withHost(layerBytes: 1 << 10) { host, _ in
-            // Three files' worth of parts beyond a hole.
-            let (payload, connection) = (ByteBuffer(repeating: 1, count: 64 << 10), host.connect { _ in })
-            for start in (1...48).map({ LSN($0 << 16) }) {
-                let header = BatchHeader(
-                    volume: Self.volume, group: .namespace, epoch: .none, membershipEpoch: MembershipEpoch(1),
-                    start: start, end: start.advanced(by: 1 << 16), previous: start, participants: [.namespace],
-                    payloadBytes: UInt32(payload.readableBytes), payloadCRC: payload.checksum)
-                host.append(
-                    [.init(header: header, payload: payload, membership: MembershipEpoch(1), nodes: [Self.a1])],
-                    vdl: .zero, connection: connection)
-            }
+            Self.appendBacklog(on: host, isDurable: false)
             _ = try Self.loadWithoutFirstNode(host)
             try until { host.status()[1].segments.allSatisfy { $0.layered + 2048 > $0.scl } }
             #expect(host.journalStatistics().bytes < 32 << 20)
+        }
+    }
+
+    @Test func `a start does not load a long backlog into memory`() throws {
+        try Self.withHost { host, directory in
+            Self.appendBacklog(on: host, isDurable: true)
+            host.stop(within: patience)
+            let restarted = try Self.open(directory, tailBytesMax: 256 << 10)
+            defer { restarted.stop() }
+            #expect(restarted.bytesHeld < 1 << 20)
+        }
+    }
+
+    /// Three files' worth of parts beyond a hole.
+    /// - Parameter isDurable: whether other nodes have made a write quorum for them
+    private static func appendBacklog(on host: StorageHost, isDurable: Bool) {
+        let (payload, connection) = (ByteBuffer(repeating: 1, count: 64 << 10), host.connect { _ in })
+        for start in (1...48).map({ LSN($0 << 16) }) {
+            let header = BatchHeader(
+                volume: volume, group: .namespace, epoch: .none, membershipEpoch: MembershipEpoch(1),
+                start: start, end: start.advanced(by: 1 << 16), previous: start, participants: [.namespace],
+                payloadBytes: UInt32(payload.readableBytes), payloadCRC: payload.checksum)
+            host.append(
+                [.init(header: header, payload: payload, membership: MembershipEpoch(1), nodes: [a1])],
+                vdl: isDurable ? start : .zero, connection: connection)
         }
     }
 

@@ -52,7 +52,8 @@ import VolumeModel
     /// Starts a host on a directory, which an earlier host may have used.
     static func open(
         _ directory: String, collecting: Bool = true, layerBytes: Int = 16 << 20, journalFilesMax: Int = 2,
-        keys: Keys = Keys(), security: TransportSecurity = .plain, onLayerStep: LayerStore.StepHook? = nil
+        tailBytesMax: Int? = nil, keys: Keys = Keys(), security: TransportSecurity = .plain,
+        onLayerStep: LayerStore.StepHook? = nil
     ) throws -> StorageHost {
         var configuration = StorageHostConfiguration(
             directory: directory, nodes: [a1],
@@ -63,6 +64,7 @@ import VolumeModel
         configuration.historyBytes = 0
         configuration.layerBytes = layerBytes
         configuration.onLayerStep = onLayerStep
+        if let tailBytesMax { configuration.tailBytesMax = tailBytesMax }
         configuration.startsWithoutPins = collecting
         let host = try StorageHost(configuration, keys: keys, logger: Logger(label: "test"))
         try host.start()
