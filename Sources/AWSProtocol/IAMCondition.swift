@@ -22,7 +22,7 @@ struct IAMCondition: Sendable {
 
     /// What an operator compares.
     private enum Kind: Sendable {
-        case text(hasWildcards: Bool, ignoresCase: Bool)
+        case text(IAMPattern.Reading)
         case number(Order)
         case date(Order)
         case boolean, address
@@ -45,13 +45,12 @@ struct IAMCondition: Sendable {
         case all = "ForAllValues:"
     }
 
-    /// The ARN operators compare whole strings, since no resource here has a name in which a colon would matter.
     private static let kinds: [String: Kind] = [
-        "StringEquals": .text(hasWildcards: false, ignoresCase: false),
-        "StringEqualsIgnoreCase": .text(hasWildcards: false, ignoresCase: true),
-        "StringLike": .text(hasWildcards: true, ignoresCase: false),
-        "ArnEquals": .text(hasWildcards: true, ignoresCase: false),
-        "ArnLike": .text(hasWildcards: true, ignoresCase: false),
+        "StringEquals": .text(IAMPattern.Reading(hasWildcards: false)),
+        "StringEqualsIgnoreCase": .text(IAMPattern.Reading(hasWildcards: false, ignoresCase: true)),
+        "StringLike": .text(IAMPattern.Reading()),
+        "ArnEquals": .text(IAMPattern.Reading(isARN: true)),
+        "ArnLike": .text(IAMPattern.Reading(isARN: true)),
         "NumericEquals": .number(.equal),
         "NumericLessThan": .number(.less),
         "NumericLessThanEquals": .number(.lessOrEqual),
@@ -112,9 +111,8 @@ struct IAMCondition: Sendable {
     /// Nil if any value cannot be parsed as `kind`.
     private static func test(_ kind: Kind, _ values: [String], hasVariables: Bool) -> Test? {
         switch kind {
-        case .text(let hasWildcards, let ignoresCase):
-            let reading = IAMPattern.Reading(
-                hasWildcards: hasWildcards, hasVariables: hasVariables, ignoresCase: ignoresCase)
+        case .text(var reading):
+            reading.hasVariables = hasVariables
             return all(values) { IAMPattern($0, reading) }.map { .texts($0) }
         case .number(let order): return all(values, number).map { .numbers(order, $0) }
         case .date(let order): return all(values, date).map { .dates(order, $0) }

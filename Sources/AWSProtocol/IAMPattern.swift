@@ -11,6 +11,9 @@ package struct IAMPattern: Sendable {
         var hasWildcards = true
         var hasVariables = false
         var ignoresCase = false
+        /// Whether the six fields of an ARN are matched separately. Otherwise a `*` for the account would also match
+        /// the start of a path, which may contain colons.
+        var isARN = false
     }
 
     private enum Part: Sendable, Equatable {
@@ -21,7 +24,7 @@ package struct IAMPattern: Sendable {
     }
 
     private let parts: [Part]
-    private let ignoresCase: Bool
+    private let reading: Reading
 
     /// A pattern without variables, as used in EC2 filters.
     package init?(wildcards text: String) { self.init(text, Reading()) }
@@ -44,7 +47,7 @@ package struct IAMPattern: Sendable {
             }
         }
         self.parts = parts
-        ignoresCase = reading.ignoresCase
+        self.reading = reading
     }
 
     /// Name lookups use Swift's string equality, for which equivalent spellings are the same, such as K and the Kelvin
@@ -80,8 +83,16 @@ package struct IAMPattern: Sendable {
     /// - Parameter context: the values of condition keys, as in `IAMPolicy.Request`. A variable with no value or with
     ///   several values matches nothing.
     package func matches(_ text: String, in context: [String: [String]]) -> Bool {
-        let text = Self.scalars(text, ignoringCase: ignoresCase)
+        let text = Self.scalars(text, ignoringCase: reading.ignoresCase)
         guard let parts = resolved(in: context, lengthMax: text.count) else { return false }
+        guard reading.isARN else { return Self.matches(parts, text) }
+        // The last field of a shorter pattern, such as `*`, stands for all that follow.
+        let patterns = parts.split(separator: .character(":"), maxSplits: 5, omittingEmptySubsequences: false)
+        let fields = text.split(separator: ":", maxSplits: patterns.count - 1, omittingEmptySubsequences: false)
+        return patterns.elementsEqual(fields) { Self.matches(Array($0), Array($1)) }
+    }
+
+    private static func matches(_ parts: [Part], _ text: [Unicode.Scalar]) -> Bool {
         var (part, position) = (0, 0)
         // The backtracking point: after a mismatch, the last `*` consumes one more character.
         var retry: (part: Int, position: Int)?
@@ -116,7 +127,7 @@ package struct IAMPattern: Sendable {
             }
             let values = context[key] ?? []
             guard let value = values.isEmpty ? standard : values.first, values.count < 2 else { return nil }
-            let scalars = Self.scalars(value, ignoringCase: ignoresCase)
+            let scalars = Self.scalars(value, ignoringCase: reading.ignoresCase)
             length += scalars.count
             guard length <= lengthMax else { return nil }
             resolved += scalars.map(Part.character)

@@ -60,6 +60,7 @@ import Testing
         "aws:username": ["ci"], "aws:sourceip": ["10.1.2.3"], "aws:currenttime": ["2026-06-01T12:00:00.000Z"],
         "aws:epochtime": ["1780315200"], "aws:securetransport": ["false"], "aws:tagkeys": ["team", "cost"],
         "aws:principalarn": ["arn:aws:iam::123456789012:user/ci"], "aws:requesttag/cost": ["7"],
+        "iam:policyarn": ["arn:aws:iam::123456789012:policy/own/:policy/approved-/all"],
     ]
 
     @Test(
@@ -69,6 +70,11 @@ import Testing
             (#"{"StringEquals": {"AWS:UserName": ["cd", "ci"]}}"#, true),
             (#"{"StringEquals": {"aws:username": "CI"}}"#, false),
             (#"{"StringEquals": {"aws:username": "c*"}}"#, false),
+            (#"{"ArnLike": {"iam:PolicyARN": "arn:aws:iam::*:policy/approved-*"}}"#, false),
+            (#"{"ArnNotLike": {"iam:PolicyARN": "arn:aws:iam::*:policy/approved-*"}}"#, true),
+            (#"{"ArnLike": {"iam:PolicyARN": "arn:*:iam::*:policy/own/*/all"}}"#, true),
+            (#"{"ArnLike": {"iam:PolicyARN": "arn:aws:*"}}"#, true),
+            (#"{"ArnLike": {"aws:username": "ci:*"}}"#, false),
             (#"{"StringEquals": {"aws:username": "ci", "aws:requesttag/Cost": "8"}}"#, false),
             (#"{"StringEquals": {"aws:username": "ci"}, "Bool": {"aws:SecureTransport": "true"}}"#, false),
             (#"{"StringNotEquals": {"aws:username": "cd"}}"#, true),
