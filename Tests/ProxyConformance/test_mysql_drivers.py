@@ -264,6 +264,11 @@ def test_local_infile_is_refused_unless_allowed(maria, tmp_path):
         with maria.connect(local_infile=True) as c:
             c.cursor().execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li")
             assert one(c, "SELECT count(*) FROM li") == 20000
+        with maria.connect(local_infile=True, autocommit=False) as c:
+            c.cursor().execute("CREATE TABLE numbered (id INT AUTO_INCREMENT PRIMARY KEY, n INT) AUTO_INCREMENT = 7")
+            c.cursor().execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE numbered (n)")
+            assert one(c, "SELECT LAST_INSERT_ID()") == 7
+        with maria.connect(local_infile=True) as c:
             with pytest.raises(pymysql.err.MySQLError):
                 c.cursor().execute("LOAD DATA LOCAL INFILE '/nonexistent' INTO TABLE li")
             assert one(c, "SELECT 1") == 1

@@ -96,6 +96,14 @@ def test_a_prepared_statement_whose_database_is_dropped(maria):
         assert one(c, "SELECT 1") == 1
 
 
+def test_a_prepared_statement_that_no_longer_fits_its_table(maria):
+    with maria.connect() as c:
+        run(c, "CREATE TABLE grows (a INT)", "PREPARE s FROM 'INSERT INTO grows VALUES (?)'")
+        maria.primary.run("ALTER TABLE app.grows ADD b INT")
+        seen_by_others(maria, "SELECT 1")
+        assert one(c, "SELECT 1") == 1
+
+
 def test_statements_prepared_under_other_variables_are_not_shared(maria):
     for collation in "utf8mb4_bin", "utf8mb4_unicode_ci":
         with mysql.connector.connect(**maria.dsn(), autocommit=True, collation="utf8mb4_general_ci") as c:

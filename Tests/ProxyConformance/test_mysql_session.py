@@ -637,6 +637,27 @@ def test_a_variable_that_a_failing_trigger_sets_stays_with_its_client(maria):
         assert one(a, "SELECT @why") == "secret"
 
 
+def test_a_variable_that_a_trigger_sets_after_a_set_stays_with_its_client(maria):
+    maria.primary.run("CREATE TABLE app.summed (n INT)", """CREATE TRIGGER app.sums BEFORE INSERT ON app.summed
+        FOR EACH ROW SET @sum = @sum + NEW.n, @who = 'secret'""")
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as a:
+        run(a, "SET @sum = 0; INSERT INTO summed VALUES (5)")
+        assert "secret" not in seen_by_others(maria, "SELECT @who")
+        churn(maria)
+        assert one(a, "SELECT @sum") == 5
+
+
+@pytest.mark.parametrize("query", ["SELECT * FROM legacy", "SELECT absent FROM legacy"])
+def test_an_idle_backend_keeps_no_metadata_lock(maria, query):
+    """Without autocommit, MySQL keeps the lock until a COMMIT, although it reports no transaction."""
+    maria.primary.run("CREATE TABLE IF NOT EXISTS app.legacy (n INT) ENGINE=MyISAM")
+    with maria.connect(autocommit=False) as c:
+        with contextlib.suppress(pymysql.OperationalError):
+            run(c, query)
+        c.commit()
+        maria.primary.run("SET lock_wait_timeout = 5", "DROP TABLE app.legacy")
+
+
 def test_a_database_name_is_not_read_in_the_previous_clients_character_set(maria):
     maria.primary.run("CREATE DATABASE `café`", "GRANT ALL ON `café`.* TO app")
     with maria.connect() as a, maria.connect(charset="latin1") as b:

@@ -63,7 +63,7 @@ import Testing
         ("INSERT INTO t SELECT LAST_INSERT_ID()", .readsInsertID), ("SELECT @@identity", .readsInsertID),
         ("CALL p()", .changesInsertID), ("INSERT INTO t VALUES (1) RETURNING a", .changesInsertID),
         ("UPDATE t SET a = LAST_INSERT_ID(a + 1)", .changesInsertID), ("EXECUTE s", .changesInsertID),
-        ("SET last_insert_id = 5", .changesInsertID),
+        ("SET last_insert_id = 5", .changesInsertID), ("LOAD DATA INFILE 'f' INTO TABLE t", .changesInsertID),
         ("CALL p(1, @sum)", .returnsVariables), ("EXECUTE s USING @a", .returnsVariables),
         ("LOAD DATA INFILE 'f' INTO TABLE t (a, @b)", .returnsVariables),
         ("GET DIAGNOSTICS CONDITION 1 @code = MYSQL_ERRNO", .returnsVariables),

@@ -376,12 +376,19 @@ import Testing
         #expect(other.client.backendLost(error, toClient: &out) == .fatal)
     }
 
+    /// Returns once the server has asked for the file.
+    private static func beginLoad(_ relay: MySQLRelay) throws {
+        try relay.say(.query, "LOAD DATA LOCAL INFILE 'f' INTO TABLE t")
+        #expect(relay.takeSentText().hasSuffix("SET last_insert_id=0"))
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        try relay.answer(MySQLReply.packets([[0xfb, 0x66]]))
+        _ = relay.takeSent()
+    }
+
     /// The error in `MySQLReply.error(2013)`.
     @Test func `LOAD DATA content is discarded after a backend loss, then answered with an error`() throws {
         let relay = MySQLRelay()
-        try relay.say(.query, "LOAD DATA LOCAL INFILE 'f' INTO TABLE t")
-        try relay.answer(MySQLReply.packets([[0xfb, 0x66]]))
-        _ = relay.takeSent()
+        try Self.beginLoad(relay)
         _ = relay.takeGot()
         var out = RelayOutput()
         #expect(relay.client.backendLost(MySQLReply.loss, toClient: &out) == .answered)
@@ -397,9 +404,7 @@ import Testing
         let file = MySQLReply.packets([[0x61], []], from: 2)
         for _ in 1...2 {
             relay.backend = MySQLRelay.newBackend()
-            try relay.say(.query, "LOAD DATA LOCAL INFILE 'f' INTO TABLE t")
-            try relay.answer(MySQLReply.packets([[0xfb, 0x66]]))
-            _ = relay.takeSent()
+            try Self.beginLoad(relay)
             relay.client.append(file)
             try relay.drive()
             #expect(relay.takeSent() == file)

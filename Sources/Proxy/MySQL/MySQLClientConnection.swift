@@ -491,6 +491,9 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         lastBackend = nil
     }
 
+    /// A shutdown, a lock timeout, a deadlock, a KILL, too many prepared statements, or a statement's time limit.
+    private static let passingErrors: [UInt16] = [1053, 1205, 1213, 1317, 1461, 1927, 1969, 3024]
+
     /// The backend could not be brought into the client's state.
     private func settingsRefused(_ error: MySQLServerError) {
         guard let connection = backend, let session else { return }
@@ -510,9 +513,9 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             move()
             return drive()
         }
-        // A prepared statement uses a database, table, column or routine that is dropped or inaccessible. Unless the
-        // statement is forgotten, the client never gets a connection again.
-        if [1046, 1054, 1142, 1143, 1146, 1305, 1370].contains(error.code), session.forgetPrepared() { return drive() }
+        // A prepared statement may no longer fit the schema or the user's privileges. Unless it is forgotten, the
+        // client never gets a connection again.
+        if !Self.passingErrors.contains(error.code), session.forgetPrepared() { return drive() }
         refuse(error)
     }
 

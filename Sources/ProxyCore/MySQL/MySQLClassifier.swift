@@ -76,7 +76,11 @@ public struct MySQLClassifier: Sendable {
         case UInt8(ascii: "l"):
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
             if scanner.isWord("loop") { effects.beginCompound() }
-            if scanner.isWord("load") { (returns, effects.changesRows) = (true, true) }
+            if scanner.isWord("load") {
+                (returns, effects.changesRows) = (true, true)
+                // Its OK does not report the id that it has generated.
+                effects.flags.insert(.changesInsertID)
+            }
         case UInt8(ascii: "u"):
             if scanner.isWord("unlock") { unlock(scanner, &effects) }
             if scanner.isWord("update") { effects.changesRows = true }

@@ -110,7 +110,8 @@ extension MySQLClientSession {
             || report.track.variables.contains { !MySQLClientSession.isNotReplayed($0.name) }
         let shown =
             !effects.changes.isEmpty || effects.flags.contains(.setsSystemVariable) || report.track.schema != nil
-        if report.track.stateChanged, !shown {
+        // In a script, a trigger's change may hide behind another statement's.
+        if report.track.stateChanged, !shown || effects.isScript && effects.changesRows {
             // A procedure changed the session. Variables can be queried, but temporary tables cannot.
             (needsAudit, hasAssigned) = (true, true)
             suspicious = !explained && !effects.flags.contains(.assignsVariables)

@@ -34,7 +34,8 @@ extension MySQLClientSession {
             }
             switch phase {
             case .unlinked, .active: break
-            case .synchronising, .preparing, .settling, .auditing, .askingInsertID, .marking, .following: return .bytes
+            case .synchronising, .preparing, .settling, .auditing, .askingInsertID, .unlocking, .marking, .following:
+                return .bytes
             }
             guard let front = try readFront() else { return .bytes }
             if let need = try process(front, &toBackend, &toClient) { return need }

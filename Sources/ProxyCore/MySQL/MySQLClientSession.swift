@@ -59,6 +59,8 @@ public final class MySQLClientSession {
         case auditing
         /// The server is asked for the last insert id.
         case askingInsertID
+        /// The server is told to release its metadata locks.
+        case unlocking
         /// The writer is asked for its position.
         case marking
         /// Waiting briefly for a reader to apply this session's writes.
@@ -139,6 +141,8 @@ public final class MySQLClientSession {
     var hasCallFailed = false
     /// The linked backend's last insert id may differ from `lastInsertID`.
     var needsInsertID = false
+    /// A MySQL server has run a command since the last COMMIT or ROLLBACK.
+    private var hasUsedTables = false
 
     // MARK: Commands in flight
 
@@ -200,6 +204,8 @@ public final class MySQLClientSession {
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
     /// Whether the backend is held for a reason other than a transaction or a pin.
     var isHeld: Bool { hasPassingState || bodyRemaining > 0 || bodyContinues }
+    /// Without autocommit, MySQL keeps metadata locks until a COMMIT, even if it reports no transaction.
+    private var mayHoldLocks: Bool { hasUsedTables && backend?.status.contains(.autocommit) == false }
     var hasPassingState: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty }
 
     public func append(_ bytes: ByteBuffer) {
@@ -427,6 +433,7 @@ public final class MySQLClientSession {
         case (.askingInsertID, .internalDone):
             readInsertID(backend)
             return afterCommand()
+        case (.unlocking, .internalDone): return afterCommand()
         case (.marking, .internalDone):
             if backend.internalError == nil, let found = backend.internalRows.first?.first ?? nil { mark(found) }
             // Even if a command has arrived meanwhile, or a fast client would never get back to a reader.
@@ -460,9 +467,9 @@ public final class MySQLClientSession {
             apply(effects, report, on: backend)
         }
         if oneShot, !effects.flags.contains(.oneShot), !backend.isInTransaction { oneShot = false }
-        if backend.isInTransaction || effects.shortcut == .commit || effects.shortcut == .rollback {
-            pins.remove(.nextTransaction)
-        }
+        let endsTransaction = effects.shortcut == .commit || effects.shortcut == .rollback
+        if backend.isInTransaction || endsTransaction { pins.remove(.nextTransaction) }
+        hasUsedTables = !backend.isMariaDB && !endsTransaction
         // A function may have set a user variable. The flag does not say what changed: MySQL sets it on every result,
         // and MariaDB also for the GTID of a write with RETURNING.
         if report.owesTrack, backend.isMariaDB, !effects.flags.contains(.changesInsertID) {
@@ -513,6 +520,11 @@ public final class MySQLClientSession {
             return .sendInternal(backend.beginStatement("SELECT LAST_INSERT_ID()"))
         }
         if pending != nil { return .pump }
+        if mayHoldLocks {
+            hasUsedTables = false
+            phase = .unlocking
+            return .sendInternal(backend.beginStatement("COMMIT AND NO CHAIN NO RELEASE"))
+        }
         if splitsReads, hasReaders, !isMarked {
             phase = .marking
             return .sendInternal(backend.beginStatement(MySQLClientSession.writerPositionQuestion))
@@ -528,7 +540,7 @@ public final class MySQLClientSession {
     }
 
     /// The client's command is answered, and only the proxy's own short query about it is under way.
-    public var isWindingUp: Bool { [.settling, .auditing, .askingInsertID, .marking].contains(phase) }
+    public var isWindingUp: Bool { [.settling, .auditing, .askingInsertID, .unlocking, .marking].contains(phase) }
 
     /// No command has been partially sent to the backend.
     public var canBeReset: Bool { bodyRemaining == 0 && !bodyContinues && !(backend?.takesFile ?? false) }
@@ -555,7 +567,7 @@ public final class MySQLClientSession {
 
     /// Unlinks the backend if nothing needs it and its state is known. Returns whether it may be released.
     public func unlinkIfSettled() -> Bool {
-        guard isIdlyLinked, !needsAudit, !needsInsertID else { return false }
+        guard isIdlyLinked, !needsAudit, !needsInsertID, !mayHoldLocks else { return false }
         unlink()
         return true
     }
