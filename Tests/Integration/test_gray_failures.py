@@ -107,6 +107,16 @@ def test_the_disk_of_the_supervisor_fails(start, fault):
             wait_all(machines.region, 3)
 
 
+def test_hosts_that_reconnect_to_a_supervisor_without_a_disk_take_over(start):
+    machines = start(writer="a")
+    machines.wait_copies()
+    machines.disks["a"].cut_power()
+    for zone in "bc":
+        machines.kill(zone)
+        machines.start(zone)
+    wait_for_successor(machines)
+
+
 @pytest.mark.parametrize("engine, fault", [("postgres", Image.freeze), ("mariadb", Image.fill)])
 def test_the_disk_of_the_writer_fails(start, engine, fault):
     """Its own machine routes the client to the new writer."""

@@ -519,6 +519,40 @@ def test_a_host_takes_over_from_a_supervisor_that_has_left(make_region):
 
 
 @pytest.mark.long
+def test_a_supervisor_that_keeps_failing_to_start_does_not_hold_up_a_takeover(make_region):
+    machines = Machines(make_region, "--take-over-after", "8s")
+    region = machines.region
+    wait_all(region, 1)
+    machines.wait_copies()
+    machines.kill("a")
+    shutil.rmtree(region.directory / "hosts")
+    (region.directory / "hosts").touch()  # where a supervisor writes its invitations
+
+    def is_replaced():
+        region.command("up", "--detach", "--timeout", 5, check=False)
+        return any(machines.by_zone[zone].has_logged("becoming the supervisor") for zone in "bc")
+    until("a host takes over", is_replaced, 60, 1)
+
+
+@pytest.mark.long
+def test_a_signal_during_the_start_stops_only_the_supervisors_machine(make_region):
+    machines = Machines(make_region, "--readers", 2, "--take-over-after", "0")
+    region = machines.region
+    urls = wait_all(region, 3)["machineURLs"]
+    with region.connect() as connection:
+        connection.execute(TABLE)
+    region.command("down", "--machine")
+    starting = subprocess.Popen([region.program, "up", "--data", region.directory], stderr=subprocess.PIPE, text=True)
+    until("the supervisor has its lock", lambda: region.supervisor() == starting.pid, 30, 0.001)
+    starting.terminate()
+    assert "shutting down this machine only" in starting.communicate(timeout=120)[1]
+    committer = Committer(urls)
+    committer.start()
+    committer.wait(20)
+    committer.stop()
+
+
+@pytest.mark.long
 def test_a_region_keeps_its_build(make_region, public_program, monkeypatch):
     """Neither a restarted process nor a machine that changes its role needs the files that started the region."""
     monkeypatch.delenv("BOREALIS_SHIM", raising=False)

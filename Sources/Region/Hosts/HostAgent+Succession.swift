@@ -60,6 +60,9 @@ extension HostAgent {
         standing.withLock { ($0.heard, $0.trouble) = (.now, nil) }
     }
 
+    /// Like `hear`, for a supervisor that may yet fail to start. Repeated attempts must not put off a takeover.
+    func follow(_ term: Term) throws { try promise { try $0.follow(term) } }
+
     /// Grants this host's vote to a machine that is taking over the region.
     func grant(_ claim: Succession.Claim) throws {
         let copies = MetadataCopies(directory: directory, logger: logger)

@@ -280,6 +280,7 @@ package final class HostAgent: Sendable {
         let deadline = ContinuousClock.now + .seconds(Self.patience(of: request))
         do {
             switch (request.term, request.order) {
+            case (let term?, .report?): try follow(term)
             case (let term?, _):
                 try hear(term)
                 guard let parcel = request.parcel else { break }

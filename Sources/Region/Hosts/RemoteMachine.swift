@@ -102,6 +102,11 @@ final class RemoteMachine: Machine {
     /// A number that changes each time the host reconnects. Nil while it is unreachable.
     var contact: Int? { state.withLock { $0.report == nil ? nil : $0.contacts } }
 
+    /// Waits until the first attempt to reach the host has ended.
+    func awaitFirstAttempt() {
+        waitUntil(timeout: .seconds(Self.silenceSeconds)) { state.withLock { $0.contacts > 0 || $0.trouble != nil } }
+    }
+
     /// Why the host's state is unknown. Nil if it is reachable.
     var trouble: String? { state.withLock { $0.report == nil ? $0.trouble ?? "connecting to the host" : nil } }
 

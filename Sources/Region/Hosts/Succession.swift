@@ -82,7 +82,8 @@ package struct Succession: Sendable {
     /// Treats the current supervisor as silent for the next `presenceMilliseconds`, although its commands still arrive.
     package mutating func hearResignation() { resignation = Self.presenceMilliseconds }
 
-    private mutating func follow(_ new: Term) throws(Superseded) {
+    /// Records a term, without counting that as a sign of its supervisor's life.
+    package mutating func follow(_ new: Term) throws(Superseded) {
         if let term, term != new, term.number >= new.number { throw Superseded(term: term) }
         if term != new { resignation = 0 }
         term = new

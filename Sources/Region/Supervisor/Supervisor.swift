@@ -284,7 +284,7 @@ package final class Supervisor: Sendable {
     /// Stops the instances, then the storage processes, gives the network's addresses back, and closes the socket.
     /// Other machines' processes keep running if `leavesRegionRunning`.
     package func stop() {
-        let isLeaving = leavesRegionRunning
+        let isLeaving = leavesRegionRunning()
         logger.notice("\(isLeaving ? "this machine" : "the region") is shutting down")
         if isLeaving { moveWritersAway() }
         isStopping.store(true, ordering: .releasing)

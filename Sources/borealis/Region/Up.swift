@@ -93,7 +93,7 @@ struct Up: ParsableCommand {
         // A machine that was told to stop does so, even if it is superseded meanwhile.
         let superseded = supervisor.superseded
         if !background {
-            let scope = supervisor.leavesRegionRunning ? " this machine only" : ""
+            let scope = supervisor.leavesRegionRunning() ? " this machine only" : ""
             // A paused terminal or a full pipe must not hold up the shutdown.
             DiskQueue().run { Terminal.note("shutting down\(scope); ^C again to kill it") }
         }

@@ -16,13 +16,16 @@ extension Supervisor {
     package var isGoingDown: Bool { isDownRequested.load(ordering: .acquiring) }
 
     /// Whether stopping this process affects only this machine.
-    package var leavesRegionRunning: Bool { !isGoingDown && !isDeposed && hostsHaveQuorum }
+    package func leavesRegionRunning() -> Bool { !isGoingDown && !isDeposed && hostsHaveQuorum() }
 
-    /// Whether the reachable hosts can commit without this machine.
-    private var hostsHaveQuorum: Bool { Succession.isEnough(hosts.values.count { $0.contact != nil } - 1) }
+    /// Whether the reachable hosts can commit without this machine. Right after the start, it waits to find out.
+    private func hostsHaveQuorum() -> Bool {
+        hosts.values.forEachAtOnce { $0.awaitFirstAttempt() }
+        return Succession.isEnough(hosts.values.count { $0.contact != nil } - 1)
+    }
 
     func checkDeparture() throws {
-        guard hostsHaveQuorum else {
+        guard hostsHaveQuorum() else {
             throw RegionError(
                 "the region cannot continue without this machine, because it needs two other zones' machines",
                 remedy: "start them first, or stop the whole region with `borealis down`")

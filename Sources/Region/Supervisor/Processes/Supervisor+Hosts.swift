@@ -25,9 +25,9 @@ extension Supervisor {
         farewells.enter()
         startThread("heartbeat") { [self] in
             while !isSayingGoodbye.load(ordering: .acquiring), !isDeposed {
-                var sent = Heartbeat()
+                var sent: Heartbeat?
                 do {
-                    try host.tell { sent.isLast || isDeposed ? nil : nextHeartbeat(to: host, after: &sent) }
+                    try host.tell { sent?.isLast == true || isDeposed ? nil : nextHeartbeat(to: host, after: &sent) }
                 } catch {
                     logger.debug("cannot send a heartbeat to a host", metadata: ["error": "\(error)"])
                 }
@@ -49,11 +49,12 @@ extension Supervisor {
     }
 
     /// Waits until the heartbeat's content changes or the next heartbeat is due.
-    private func nextHeartbeat(to host: RemoteMachine, after sent: inout Heartbeat) -> Heartbeat {
+    /// - Returns: nil if the metadata is unreadable and there is none to repeat. An empty one would disable takeovers.
+    private func nextHeartbeat(to host: RemoteMachine, after sent: inout Heartbeat?) -> Heartbeat? {
         let due = ContinuousClock.now + Self.heartbeatInterval
         while true {
             let seen = clusterNews.value
-            let heartbeat = (try? heartbeat(to: host)) ?? sent
+            guard let heartbeat = (try? heartbeat(to: host)) ?? sent else { return nil }
             if heartbeat != sent || ContinuousClock.now >= due {
                 sent = heartbeat
                 return heartbeat
