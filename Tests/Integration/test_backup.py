@@ -392,8 +392,27 @@ def test_backtrack_from_a_backup(make_region, layout):
     assert query(region.url, "SELECT count(*) FROM kept") == (1,)
     assert (region.directory / "instances/demo-1/restore.log").exists()
     amcheck(region.url)
-    # A new cluster gets the same data.
-    assert query(restore(region, "then", "--cluster", "demo", "--time", then), "SELECT n FROM kept") == (1,)
+    # A new cluster gets the same data, and the current password.
+    assert region.perform("setPassword", cluster="demo", password="replaced")
+    url = restore(region, "then", "--cluster", "demo", "--time", then)
+    assert ":replaced@" in url and query(url, "SELECT n FROM kept") == (1,)
+
+
+@pytest.mark.long
+def test_times_before_a_backtrack_stay_in_the_window(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--backup-days", 1)
+
+    def earliest():
+        return json.loads(region.command("backup", "list", "--json").stdout)["clusters"][0].get("backtrackFrom")
+    before = until("the window is known", earliest)
+    region.command("backtrack", "--cluster", "demo", "--to", moment())
+    # Each takeover skips many LSNs, so these use up the GiB of history that the nodes keep.
+    end = region.cluster()["vdl"] + (1400 << 20)
+    while region.cluster()["vdl"] < end:
+        region.command("volume", "detach-cache")
+    region.command("backup", "create", "after")
+    assert until("the window is known", earliest) <= before
 
 
 @pytest.mark.long

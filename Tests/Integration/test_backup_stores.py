@@ -11,6 +11,7 @@ import re
 import select
 import shutil
 import socket
+import sqlite3
 import subprocess
 import threading
 import time
@@ -357,6 +358,31 @@ def test_a_restore_that_does_not_fit_costs_no_restore_points(make_region):
         region.wait("the restore is stopped", lambda status: "the clusters need" in json.dumps(status))
         assert shutil.disk_usage(region.directory).free > 200 << 20
         assert not region.has_logged("deleting all but the newest backups")
+        region.down()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_backtrack_that_does_not_fit_leaves_the_cluster_running(make_region):
+    region = make_region(arguments=["--no-api"])
+    with contextlib.closing(FullDisk(region.directory, 4000)) as disk:
+        disk.mount()
+        region.up()
+        region.command("backup", "create", "before")
+        with region.connect() as connection:
+            connection.execute(
+                "CREATE TABLE kept AS SELECT sha512(i::text::bytea) FROM generate_series(1, 600000) i")
+        then = moment()
+        region.command("backup", "create", "after")
+        region.command("backtrack", "--to", then)
+        # Simulate a day passing, after which the nodes release the cluster's old data.
+        with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", timeout=60)) as metadata, metadata:
+            metadata.execute("UPDATE volume SET isRemoved = 1 WHERE id IN (SELECT volume FROM backtrack)")
+        disk.shrink(free=600 << 20)
+        with region.connect() as connection:
+            with pytest.raises(Failed, match="cannot spare"):
+                region.command("backtrack", "--to", then, "--timeout", 30)
+            assert connection.execute("SELECT count(*) FROM kept").fetchone() == (600000,)
         region.down()
 
 

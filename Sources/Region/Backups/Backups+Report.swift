@@ -61,9 +61,10 @@ extension Backups {
         guard cluster.state == .available, let known = state.withLock({ $0.volumes[cluster.volume] }),
             known.end > .zero
         else { return nil }
-        // Beyond this, the storage nodes have merged away part of the history.
-        guard known.end.value < cluster.start + Self.historyBytes else { return RestorePoint.earliest(known.points) }
-        return try setup.metadata.earliestKept(of: cluster) ?? cluster.since
+        let former = try setup.metadata.earliestKept(of: cluster)
+        if known.end.value < cluster.start + Self.historyBytes { return former ?? cluster.since }
+        // The storage nodes have merged away part of this volume's history, but not that of the former one.
+        return RestorePoint.earliest(known.points).map { min($0, former ?? $0) }
     }
 
     /// The backups of a volume that has no cluster in this region; nil if there are none.

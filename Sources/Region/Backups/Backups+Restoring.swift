@@ -13,7 +13,7 @@ extension Backups {
         /// What the new volume is filled with.
         let source: RestoreSource
         /// The source cluster's note.
-        let note: ClusterNote
+        var note: ClusterNote
         /// The snapshot that was asked for, if any.
         var snapshot: Snapshot?
     }
@@ -53,7 +53,10 @@ extension Backups {
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),
             then.volume != volume
         {
-            return try origin(of: RestoreRequest(source: "\(then.volume)", time: request.time), end)
+            var former = try origin(of: RestoreRequest(source: "\(then.volume)", time: request.time), end)
+            // The stored one may have been replaced since, perhaps because it had leaked.
+            former.note.password = note.password
+            return former
         }
         var points = try points(of: volume)
         let newest = points.last?.time ?? 0
@@ -72,8 +75,8 @@ extension Backups {
         return origin(volume, found.lsn, time, note)
     }
 
-    /// Throws if objects that a restore needs are missing. The restore would find that out only when it reaches them.
-    func checkIsWhole(_ source: RestoreSource) throws {
+    /// The restore point of a source, unless objects are missing. A restore finds that out only when it reaches them.
+    func wholePoint(of source: RestoreSource) throws -> RestorePoint {
         guard let volume = VolumeID(text: source.volume), let point = try catalog.point(source.point, of: volume),
             try catalog.isWhole(point, of: volume)
         else {
@@ -81,6 +84,7 @@ extension Backups {
                 "the backup of that time is missing objects in \(store.location(of: source.volume))",
                 remedy: "put back what `borealis backup verify` names, or choose another time")
         }
+        return point
     }
 
     /// - Throws: if it was changed in the store

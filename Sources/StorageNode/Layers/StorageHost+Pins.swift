@@ -14,6 +14,8 @@ package import VolumeModel
 extension StorageHost {
     /// How long a pin lives without being renewed, seconds.
     package static let pinLeaseSeconds: UInt32 = 60
+    /// Part of the wire format: it tells a refused pin from other failures.
+    package static let collectedMark = "has garbage-collected versions"
     private static let graceNanoseconds = Int64(pinLeaseSeconds) * 2_000_000_000
 
     /// Takes, renews or (0 seconds) gives up the lease of a mount.
@@ -39,7 +41,7 @@ extension StorageHost {
         // Outside the lock, so that commits do not wait: every mount asks three times a minute, possibly for thousands
         // of groups.
         for segment in segments where !segment.layers.isReadable(at: lsn) {
-            throw CallFailure("\(segment.id) has garbage-collected versions that \(lsn) needs")
+            throw CallFailure("\(segment.id) \(Self.collectedMark) that \(lsn) needs")
         }
     }
 

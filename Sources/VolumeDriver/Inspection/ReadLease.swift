@@ -18,7 +18,7 @@ final class ReadLease: Sendable {
     /// Returns once the nodes have answered. Reads fail later on those that have refused.
     init(_ lsn: LSN, from reader: VolumeReader, seconds: UInt32 = seconds) {
         let holder = UInt64.random(in: 1 ... .max)
-        pin = { reader.pin(lsn, holder: holder, seconds: $0) }
+        pin = { _ = reader.pin(lsn, holder: holder, seconds: $0) }
         pin(seconds)
         startThread("lease") { [ended, pin] in
             while !ended.wait(.seconds(seconds) / Self.renewalsPerLease) { pin(seconds) }

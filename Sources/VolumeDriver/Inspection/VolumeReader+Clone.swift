@@ -41,9 +41,10 @@ extension VolumeReader {
         return placement.filter { held[$0]?.count == groups.count }
     }
 
-    /// Whether all the nodes can serve the volume as of an LSN. If so, it stays pinned for a minute.
-    package func isReadable(at lsn: LSN, on nodes: [NodeID]) -> Bool {
-        pin(lsn, holder: .random(in: 1 ... .max), seconds: StorageHost.pinLeaseSeconds, on: nodes) == nodes.count
+    /// Whether one of the nodes says that it can no longer serve an LSN. The others keep it pinned for a minute.
+    package func isMergedAway(_ lsn: LSN, on nodes: [NodeID]) -> Bool {
+        pin(lsn, holder: .random(in: 1 ... .max), seconds: StorageHost.pinLeaseSeconds, on: nodes).failures
+            .contains { $0.contains(StorageHost.collectedMark) }
     }
 
     /// Creates the clone on the nodes. A partly created clone is unusable.

@@ -49,13 +49,13 @@ package final class VolumeReader: Sendable {
 
     /// Takes or renews a lease on an LSN. Zero seconds releases it.
     /// - Parameter chosen: the nodes to ask; nil for all
-    /// - Returns: how many nodes accepted it
-    @discardableResult
-    func pin(_ lsn: LSN, holder: UInt64, seconds: UInt32, on chosen: [NodeID]? = nil) -> Int {
-        let found = transport.answers(
+    /// - Returns: the nodes that accepted it, and why the others did not
+    func pin(
+        _ lsn: LSN, holder: UInt64, seconds: UInt32, on chosen: [NodeID]? = nil
+    ) -> (good: [NodeID], failures: [String]) {
+        transport.answers(
             fromAll: chosen ?? nodes, to: { .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) },
             read: { node, _ in node })
-        return found.good.count
     }
 
     /// The status of each node that answers, and the nodes that do not.

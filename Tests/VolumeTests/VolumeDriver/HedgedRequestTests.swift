@@ -31,9 +31,9 @@ import VolumeModel
         recv(peer, &bytes, count, CInt(MSG_WAITALL))
     }
 
-    private static func answer(_ request: UInt64, _ body: ByteBuffer, on peer: CInt) {
+    private static func answer(_ request: UInt64, _ body: ByteBuffer, isError: Bool = false, on peer: CInt) {
         var frame = ByteBuffer()
-        Frame.result(request, isError: false, body).write(to: &frame)
+        Frame.result(request, isError: isError, body).write(to: &frame)
         frame.withUnsafeReadableBytes { bytes in _ = Glibc.send(peer, bytes.baseAddress, bytes.count, 0) }
     }
 
@@ -114,14 +114,18 @@ import VolumeModel
     }
 
     /// Neither node answers until both are asked. A reader that asked one after the other would find a1 silent.
-    @Test func `a pin is sent to all nodes in parallel`() throws {
+    @Test(arguments: [("a1 \(StorageHost.collectedMark) that 7 needs", true), ("a1 is down", false)])
+    func `a pin is sent to all nodes in parallel, and a node that is down says nothing about an LSN`(
+        refusal: String, isMergedAway: Bool
+    ) throws {
         let (reader, peers) = try Self.open()
         defer { reader.close() }
         defer { for peer in peers { close(peer) } }
         startThread("nodes") {
             for peer in peers { Self.receive(44, from: peer) }
-            for peer in peers { Self.answer(1, ByteBuffer(), on: peer) }
+            Self.answer(1, ByteBuffer(string: refusal), isError: true, on: peers[0])
+            Self.answer(1, ByteBuffer(), on: peers[1])
         }
-        #expect(reader.isReadable(at: LSN(7), on: reader.nodes))
+        #expect(reader.isMergedAway(LSN(7), on: reader.nodes) == isMergedAway)
     }
 }

@@ -169,7 +169,7 @@ import VolumeModel
             ring.write("new", to: fixture.empty)
             try fixture.settle(ring, fixture.driver)
             let (newest, _) = try fixture.reader.history(reaching: LSN(fixture.driver.status().vdl))
-            #expect(newest.lsn > older && fixture.reader.isReadable(at: older, on: fixture.nodes))
+            #expect(newest.lsn > older && !fixture.reader.isMergedAway(older, on: fixture.nodes))
             (tail.lsn, tail.ends) = (older, newest.ends)
             _ = try fixture.makeClone(upTo: tail)
 

@@ -128,7 +128,8 @@ extension Supervisor {
         let request = RestoreRequest(source: "\(span.volume)", time: Double(moment) / 1_000_000)
         let origin = try waitingForObjectStore { try backups.origin(of: request, durableEnd) }
         // The cluster is about to stop, and would stay down.
-        try waitingForObjectStore { try backups.checkIsWhole(origin.source) }
+        let point = try waitingForObjectStore { try backups.wholePoint(of: origin.source) }
+        if cluster.state == .available { try checkRoom(toRestore: point) }
         let nodes = try checkNodes(of: cluster)
         let volume = try setup.newVolume(groupBytes: current.groupBytes, under: masterKey)
         try setup.metadata.begin(volume)
@@ -137,6 +138,21 @@ extension Supervisor {
             throw error
         }
         return Content(volume: volume, origin: origin.source, nodes: nodes)
+    }
+
+    /// A restore stages the backup's layers on this machine, and each node stores up to as much again.
+    private func checkRoom(toRestore point: RestorePoint) throws {
+        let nodes = try setup.metadata.nodes().filter { $0.state == .member && hosts[$0.id.zoneName] == nil }
+        let paths = [directory.path] + nodes.map { $0.directory ?? directory.storage($0.role) }
+        let rooms = paths.compactMap { path in DiskRoom(path).map { (path: path, room: $0) } }
+        for (path, room) in rooms {
+            let bytes = point.bytes * UInt64(rooms.count { $0.room.device == room.device })
+            guard room.has(bytes) else {
+                throw RegionError(
+                    "restoring that time takes up to \(bytes >> 20) MB, which the disk of \(path) cannot spare",
+                    remedy: "free up space, or choose a later time")
+            }
+        }
     }
 
     /// - Parameter end: an LSN known to be durable
@@ -148,7 +164,7 @@ extension Supervisor {
             guard let lsn = timeline.place(of: moment, before: tail.lsn) else { throw MergedAway() }
             tail.lsn = lsn
         }
-        guard reader.isReadable(at: tail.lsn, on: nodes) else { throw MergedAway() }
+        if reader.isMergedAway(tail.lsn, on: nodes) { throw MergedAway() }
         return tail
     }
 }
