@@ -94,6 +94,15 @@ def test_a_failed_upgrade_says_why_and_can_be_repeated(region, older, newer):
 
 
 @pytest.mark.long
+def test_a_rollback_does_not_need_the_step_that_failed(region, older, newer):
+    with region.connect() as connection:
+        connection.execute("ALTER DATABASE template0 RENAME TO away")
+    with pytest.raises(Failed, match="was not upgraded.*template0"):
+        region.command("upgrade", "--to", newer.major, "--timeout", 60)
+    check(region, older)
+
+
+@pytest.mark.long
 def test_a_version_is_refused_if_it_lacks_a_setting(region, older, newer):
     if newer.major < 17:
         pytest.skip("the settings differ from version 17 on")

@@ -38,7 +38,8 @@ extension InstanceRunner {
             if let former = role.engine.former {
                 try upgradeData(from: former, attachment, driver)
             } else if role.isUpgrading == true {
-                try recoverData(attachment, with: engine)
+                // A normal start recovers the files too, and this step may be what made the upgrade fail.
+                if role.isRollingBack != true { try recoverData(attachment, with: engine) }
             } else {
                 try adoptData(attachment)
             }

@@ -49,6 +49,8 @@ package struct RoleConfiguration: Codable, Sendable {
         package var isCloned: Bool?
         /// Whether that data is the cluster's own, up to its last commit. Nil means false.
         package var isUpgrading: Bool?
+        /// Whether it is so because an upgrade has failed. Nil means false.
+        package var isRollingBack: Bool?
         /// The backup to fill the volume from. Nil for a new database.
         package var origin: RestoreSource?
         /// Incremented to request an engine restart. Nil means 0.

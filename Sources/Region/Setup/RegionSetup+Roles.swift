@@ -172,6 +172,7 @@ extension RegionSetup {
             nodes: try nodes(of: cluster).map { "\($0)" }, engine: engine,
             localAt: isWriter ? nil : 0, mayCreate: isWriter && cluster.state != .available,
             isCloned: cluster.state == .cloned ? true : nil, isUpgrading: cluster.isUpgrading ? true : nil,
+            isRollingBack: cluster.isUpgrading && cluster.pendingUpgrade == nil ? true : nil,
             origin: origin, generation: record.generation,
             isLocked: keyObstacle(to: cluster) == nil ? nil : true, account: cluster.account)
     }
