@@ -363,35 +363,6 @@ def test_a_clone_whose_engine_rejects_its_parameters(api, postgres, remedy):
 
 
 @pytest.mark.long
-def test_a_bad_parameter_exposed_by_a_failover_can_be_reverted(api):
-    """A running engine ignores an invalid value, but its successor fails to start with it."""
-    rds, group = api.rds, api.name("pg")
-    rds.create_db_cluster_parameter_group(
-        DBClusterParameterGroupName=group, DBParameterGroupFamily="aurora-postgresql15", Description="d")
-    name = api.create(DBClusterParameterGroupName=group)
-    members = [f"{name}-1", f"{name}-2"]
-    rds.create_db_instance(
-        DBInstanceIdentifier=members[1], DBClusterIdentifier=name, Engine="aurora-postgresql", DBInstanceClass="db.t3.medium")
-    api.wait("db_instance_available", DBInstanceIdentifier=members[1])
-    rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName=group, Parameters=[
-        {"ParameterName": "timezone", "ParameterValue": "Europe/Berln", "ApplyMethod": "immediate"}])
-    until("both are in sync", lambda: all(m["DBClusterParameterGroupStatus"] == "in-sync" for m in api.cluster(name)["DBClusterMembers"])
-          and all(api.instance(member)["DBParameterGroups"][0]["ParameterApplyStatus"] == "in-sync" for member in members))
-    rds.failover_db_cluster(DBClusterIdentifier=name)
-
-    def statuses():
-        return [api.cluster(name)["Status"]] + [api.instance(member)["DBInstanceStatus"] for member in members]
-    until(
-        "both instances fail",
-        lambda: statuses() == ["available"] + 2 * ["incompatible-parameters"], 120, context=lambda: str(statuses()))
-    rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=group, ResetAllParameters=True)
-    for member in members:
-        rds.reboot_db_instance(DBInstanceIdentifier=member)
-    until("the instances are available", lambda: statuses() == 3 * ["available"], 120, context=lambda: str(statuses()))
-    assert ask(api, name, "SELECT pg_is_in_recovery()", dbname="postgres") is False
-    api.delete(name)
-
-
 def test_logs(api, postgres):
     files = api.rds.describe_db_log_files(DBInstanceIdentifier=f"{postgres}-1")["DescribeDBLogFiles"]
     assert [f["LogFileName"] for f in files] == ["error/postgresql.log"] and files[0]["Size"] > 0

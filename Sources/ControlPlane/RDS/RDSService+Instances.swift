@@ -332,9 +332,11 @@ extension RDSService {
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
             // Parameters may keep a running engine from ever becoming available, and only a reboot replaces them.
+            // A failover restarts an engine with those that it had.
+            let started = record.applied?.generation == record.generation ? record.applied : record.given
             let isRepair =
                 record.status.isComingUp
-                && record.given.map { $0.settings != InstanceSettings(record, cluster, state).wanted } == true
+                && started.map { $0.settings != InstanceSettings(record, cluster, state).wanted } == true
             guard isRepair || [.available, .incompatibleParameters].contains(record.status) else {
                 throw invalidInstance("Instance \(record.id) cannot be rebooted while it is \(record.status.rawValue).")
             }

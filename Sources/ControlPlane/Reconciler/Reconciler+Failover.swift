@@ -35,6 +35,15 @@ extension Reconciler {
         }
     }
 
+    /// Whether a failover waits for a writer that cannot start. It must then be given up, because the reboot or
+    /// deletion that would help is not carried out during one.
+    func holdsUpFailover(_ writer: InstanceRecord, _ found: ObservedCluster?) -> Bool {
+        if writer.status == .incompatibleParameters { return true }
+        guard found?.failover?.isComplete == false, let running = found?.instance(writer.planeID), running.isFailing
+        else { return false }
+        return writer.status == .deleting || running.generation != writer.generation
+    }
+
     func passOnTier(of instance: InstanceRecord, to running: ObservedCluster.Instance) async throws {
         guard running.promotionTier != instance.promotionTier else { return }
         try await plane.setPromotionTier(instance.promotionTier, of: instance.planeID)

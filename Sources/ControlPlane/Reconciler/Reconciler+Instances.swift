@@ -288,5 +288,5 @@ extension InstanceRecord {
 
 extension ObservedCluster.Instance {
     /// Whether its engine has exited in a way that its settings may have caused.
-    fileprivate var isFailing: Bool { reason.map(ExitReason.isReported) == true }
+    var isFailing: Bool { reason.map(ExitReason.isReported) == true }
 }
