@@ -258,13 +258,32 @@ def test_a_lost_master_password_can_be_reset(api, postgres):
     assert ask(api, postgres, "SELECT 1") == 1
 
 
+@pytest.mark.parametrize("loss", ["IDENTIFIED BY 'forgotten'", "PASSWORD EXPIRE"])
+def test_a_lost_mariadb_password_can_be_reset(api, maria, loss):
+    ask(api, maria, f"ALTER USER CURRENT_USER {loss}")
+    api.rds.modify_db_cluster(DBClusterIdentifier=maria, MasterUserPassword=PASSWORD, ApplyImmediately=True)
+    api.wait("db_cluster_available", DBClusterIdentifier=maria)
+    assert ask(api, maria, "SELECT 1") == 1
+
+
 @pytest.mark.long
-def test_a_password_change_says_that_it_waits_for_a_locked_account(api, maria):
+def test_a_password_change_leaves_an_account_locked(api, maria):
     with connect(api, maria) as connection, connection.cursor() as cursor:
         cursor.execute("ALTER USER CURRENT_USER ACCOUNT LOCK")
         api.rds.modify_db_cluster(DBClusterIdentifier=maria, MasterUserPassword=PASSWORD, ApplyImmediately=True)
-        until("there is an event", lambda: any("unlock the account" in text for text in api.messages(maria, "db-cluster")))
+        api.wait("db_cluster_available", DBClusterIdentifier=maria)
+        with pytest.raises(pymysql.OperationalError, match="locked"):
+            connect(api, maria)
         cursor.execute("ALTER USER CURRENT_USER ACCOUNT UNLOCK")
+
+
+@pytest.mark.long
+def test_a_password_change_says_that_it_waits_for_a_missing_account(api, maria):
+    with connect(api, maria) as connection, connection.cursor() as cursor:
+        cursor.execute("RENAME USER app TO away")
+        api.rds.modify_db_cluster(DBClusterIdentifier=maria, MasterUserPassword=PASSWORD, ApplyImmediately=True)
+        until("there is an event", lambda: any("unlock the account" in text for text in api.messages(maria, "db-cluster")))
+        cursor.execute("RENAME USER away TO app")
     api.wait("db_cluster_available", DBClusterIdentifier=maria)
 
 

@@ -329,6 +329,7 @@ actor ScriptedPlane: DataPlane {
         if let index = instances.firstIndex(where: { $0.id == instance }) { instances[index].promotionTier = tier }
     }
     func promotionTier(of instance: String) -> Int? { instances.first { $0.id == instance }?.promotionTier }
+    func resetPassword(_ password: String, ofInstance id: String) async throws { throw Refusal() }
     func setPassword(_ password: String, of cluster: String) async throws { passwords[cluster] = password }
 
     func setQuorum(isLost: Bool) { isQuorumLost = isLost }

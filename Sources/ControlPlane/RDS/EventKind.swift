@@ -115,8 +115,8 @@ struct EventKind: Sendable {
     /// AWS has no dedicated event for this.
     static let passwordChangeWaits = EventKind(
         "0354", "failure",
-        "The master password cannot be changed until the master user can log in. In SQL, unlock the account and set "
-            + "its password to the old or the new value.")
+        "The master password cannot be changed until the master user can log in. In SQL, restore or unlock the "
+            + "account, and set its password to the old or the new value.")
 
     static let passwordReused = EventKind(
         "0354", "failure",

@@ -93,6 +93,8 @@ package protocol DataPlane: KeyPlane {
     func configureInstance(_ id: String, settings: [String: String], replacing names: Set<String>?) async throws
     /// Does not resume a paused cluster.
     func setPromotionTier(_ tier: Int, of instance: String) async throws
+    /// Sets the master password in a writer that refuses the recorded one. Throws if it is a MySQL server.
+    func resetPassword(_ password: String, ofInstance id: String) async throws
     /// Records a master password that is already set in the engine.
     func setPassword(_ password: String, of cluster: String) async throws
     /// Promotes `target` or, if nil, the reader outside `avoided` that an unplanned failover would choose. Does nothing

@@ -149,9 +149,11 @@ extension Reconciler {
         }
         failingSince[instance.id] = nil
         guard let session = session(cluster, running) else { return }
-        // MariaDB rejects our login if a user has changed the password in SQL. Ignore that error here: the cluster's
+        // MySQL rejects our login if a user has changed the password in SQL. Ignore that error here: the cluster's
         // step retries.
-        if running.role == .writer, cluster.password != nil, (try? await givePassword(of: cluster, session)) != nil {
+        if running.role == .writer, cluster.password != nil,
+            (try? await givePassword(of: cluster, to: instance, session)) != nil
+        {
             try await settle(cluster, cluster.status) { $0.password = nil }
             // The next pass sees a URL with the new password.
             return

@@ -43,7 +43,7 @@ extension Reconciler {
             guard found?.writer?.isPaused == true else { return }
             return try await plane.ensureInstance(spec(writer, cluster, isRunning: true))
         }
-        do { try await givePassword(of: cluster, session) } catch {
+        do { try await givePassword(of: cluster, to: writer, session) } catch {
             if EngineSession.isReuse(error) { return try await dropPassword(of: cluster, .passwordReused) }
             if EngineSession.isRefusal(error) { try await noteTrouble(.passwordChangeWaits, of: cluster) }
             throw error
@@ -52,12 +52,17 @@ extension Reconciler {
     }
 
     /// Sets the pending master password on a running writer, then records it in the data plane.
-    func givePassword(of cluster: ClusterRecord, _ session: EngineSession) async throws {
+    func givePassword(of cluster: ClusterRecord, to writer: InstanceRecord, _ session: EngineSession) async throws {
         guard let sealed = cluster.password else { return }
         let password = try secrets.open(sealed, context: cluster.resourceID)
         let user = cluster.masterUsername
-        try await Blocking.run {
-            if !session.accepts(password: password) { try session.setPassword(password, of: user) }
+        do {
+            try await Blocking.run {
+                if !session.accepts(password: password) { try session.setPassword(password, of: user) }
+            }
+        } catch let refusal where EngineSession.isRefusal(refusal) {
+            // The password was changed in SQL, or a promoted secondary never replayed the last change.
+            do { try await plane.resetPassword(password, ofInstance: writer.planeID) } catch { throw refusal }
         }
         crash.pass("password-set")
         try await plane.setPassword(password, of: cluster.planeID)

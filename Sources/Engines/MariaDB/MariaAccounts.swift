@@ -73,6 +73,15 @@ struct MariaAccounts {
         """
     }
 
+    /// Gives MariaDB's accounts this password. The administrator's is last, because it shows that the change is done.
+    /// `ALTER USER` ignores the lock timeout.
+    var passwordReset: [String] {
+        ["IF EXISTS '\(Self.watcher)'@'localhost'", "'\(administrator)'@'%'"].map { account in
+            "SET STATEMENT max_statement_time = 1 FOR "
+                + "ALTER USER \(account) IDENTIFIED VIA mysql_native_password USING '\(hash)'"
+        }
+    }
+
     /// Lets the administrator update the time zones.
     private var timeZoneGrants: [String] {
         MariaTimeZones.tables.map { "GRANT INSERT, DELETE ON mysql.\($0) TO '\(administrator)'@'%';" }

@@ -334,6 +334,13 @@ package struct MariaEngine: EngineAdapter {
         return session
     }
 
+    /// Sets the master password without knowing the current one. Not possible with MySQL.
+    package func resetPassword(to password: String, timeoutMilliseconds: Int) throws {
+        let link = try openLink(timeoutMilliseconds: timeoutMilliseconds)
+        defer { link.close() }
+        try MariaAccounts(administrator: settings.superuser, password: password).passwordReset.forEach(link.execute)
+    }
+
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
         guard !isMySQL else { throw EngineError("this is not supported with MySQL", remedy: "use MariaDB") }
         guard let replication = settings.replication else {

@@ -59,13 +59,13 @@ package struct MariaReplication: Sendable {
         return (first + parts).joined(separator: "\n") + "\n"
     }
 
-    /// This account changes variables (`MariaVariables`). From MariaDB 11 on SUPER does not include the other
-    /// privileges.
+    /// This account changes variables (`MariaVariables`), and resets a lost master password. From MariaDB 11 on SUPER
+    /// does not include the other privileges.
     private var linkAccount: String {
         """
         CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)' PASSWORD EXPIRE NEVER;
         GRANT SUPER, BINLOG ADMIN, CONNECTION ADMIN, REPLICATION MASTER ADMIN, PROCESS ON *.* TO \(link);
-        GRANT BINLOG MONITOR, BINLOG REPLAY ON *.* TO \(link);
+        GRANT BINLOG MONITOR, BINLOG REPLAY, CREATE USER ON *.* TO \(link);
         """
     }
 

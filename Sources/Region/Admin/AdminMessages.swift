@@ -58,6 +58,8 @@ package struct AdminRequest: Codable, Sendable {
         case mark
         /// A process: makes a writer's engine (`instance`) flush what it can, so that it shuts down quickly.
         case settle
+        /// A process: sets the master `password` in a MariaDB writer (`instance`).
+        case resetPassword
         /// A process: returns in `users` the number of clients of `instance`, excluding the region's own.
         case users
         /// Returns the client activity of `instance` in `activity`, excluding the batches in `done`.
@@ -75,6 +77,7 @@ package struct AdminRequest: Codable, Sendable {
     package var cluster: ClusterCommand?
     package var adoption: Adoption?
     package var instance: String?
+    package var password: String?
     package var mark: ClusterMark?
     package var release: Release?
     package var endpoints: EndpointReport?

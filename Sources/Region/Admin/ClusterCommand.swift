@@ -18,6 +18,8 @@ package enum ClusterCommand: Codable, Sendable {
     case setAllowed(cluster: String, allowed: [AddressRange]?)
     /// - Parameter logins: nil disables IAM token logins
     case setLogins(cluster: String, logins: TokenLogins?)
+    /// Sets a password in a MariaDB writer whose current one is unknown, without recording it.
+    case resetPassword(instance: String, password: String)
     /// Records a password that is already set in the engine.
     case setPassword(cluster: String, password: String)
     /// - Parameter pauseSeconds: the idle time after which the cluster pauses; 0 means never

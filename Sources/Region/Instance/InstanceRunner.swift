@@ -191,6 +191,11 @@ package final class InstanceRunner: Sendable {
         try link.settle()
     }
 
+    /// For MariaDB. PostgreSQL's socket needs no password, so the control plane resets that one itself.
+    func resetPassword(to password: String) throws {
+        try MariaEngine(engine.settings).resetPassword(to: password, timeoutMilliseconds: Self.linkMilliseconds)
+    }
+
     /// Sends SIGKILL to the engine's main process. The others are killed as soon as its exit is noticed.
     package func crashEngine() throws -> Int32 {
         guard let pid = state.withLock({ $0.enginePid }), let process = state.withLock({ $0.process }) else {

@@ -212,6 +212,9 @@ package final class RoleProcess: Sendable {
             guard let volume = request.removedVolume else { throw Self.unclear }
             try removeVolume(volume)
         case .settle: try instance(of: request).settle()
+        case .resetPassword:
+            guard let password = request.password else { throw Self.unclear }
+            try instance(of: request).resetPassword(to: password)
         case .users: reply.users = try instance(of: request).countUsers()
         case .activity: reply.activity = try instance(of: request).activity.take(without: request.done ?? [])
         case .inspect:

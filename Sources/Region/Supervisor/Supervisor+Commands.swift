@@ -25,6 +25,10 @@ extension Supervisor {
                 try setup.setLogins(logins, of: id)
                 try saveAndTellInstances(of: id)
             }
+        case .resetPassword(let id, let password):
+            var request = AdminRequest(.resetPassword, instance: id)
+            request.password = password
+            _ = try client(ofInstance: id).send(request, timeoutSeconds: 5)
         case .setPassword(let id, let password):
             try exclusively {
                 try setup.setPassword(password, of: id)

@@ -70,7 +70,7 @@ extension Supervisor {
             let (note, node) = try replace(command, emit: emit)
             (reply.note, reply.node) = (note, node)
         case .instances, .adopt, .release, .watch, .mark, .settle, .users, .removeVolume, .removeNode, .refillNode,
-            .host:
+            .resetPassword, .host:
             throw Self.unclear
         }
         return reply

@@ -359,6 +359,10 @@ struct LocalDataPlane: DataPlane {
         try await perform(.removeProxy(proxy: id))
     }
 
+    func resetPassword(_ password: String, ofInstance id: String) async throws {
+        try await perform(.resetPassword(instance: id, password: password))
+    }
+
     func setPassword(_ password: String, of cluster: String) async throws {
         try await perform(.setPassword(cluster: cluster, password: password))
     }
