@@ -240,24 +240,18 @@ package final class Journal {
     }
 
     /// Recycles files although the disk has no room for the next one. The floors that release them must be on disk
-    /// first, so the checkpoint gets a file of just its own length. Call `rotate` afterwards.
+    /// first, so the checkpoint gets a short file of its own. Call `rotate` afterwards.
     /// - Parameter released: up to where the checkpoint makes a segment's parts obsolete; nil for an unknown segment
     package func makeRoom(checkpoint: [JournalEntry], released: (SegmentID) -> LSN?) throws(StorageFailure) {
         closeFile()
         guard let oldest = older.first, Self.isReleased(oldest.ends, released) else { return }
-        do { try startFile(checkpoint: checkpoint, made: Self.createEmptyFile) } catch {
+        do { try startFile(checkpoint: checkpoint, made: spares.takeReserve) } catch {
             // Otherwise each retry would leave a file.
             if current.take() != nil { unlink(path(of: sequence)) }
             throw error
         }
         closeFile()
         recycle(released: released)
-    }
-
-    private static func createEmptyFile(_ path: String) throws(StorageFailure) {
-        let fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard fd >= 0 else { throw StorageFailure("create", path: path, errno: errno) }
-        close(fd)
     }
 
     private func closeFile() {

@@ -4,17 +4,22 @@ internal import Files
 internal import Glibc
 internal import Synchronization
 
-/// Journal files that are filled with zeros and ready for use: recycled ones, and one prepared in advance.
+/// Journal files that are filled with zeros and ready for use: recycled ones, one prepared in advance, and a short
+/// reserve for when the disk is full.
 final class SpareFiles: Sendable {
     /// More than this many are deleted rather than kept.
     private static let keep = 8
     /// No file is prepared in advance unless the disk has room for this many.
     private static let plenty = 4
+    /// A full file is this many times as long as the reserve.
+    private static let reserveShare = 64
     private let directory: String
     private let fileBytes: Int
     private let state: Mutex<[String]>
     /// Held while a file is being created.
     private let making = Mutex<Void>(())
+    private let hasReserve = Atomic(false)
+    private var reserve: String { "\(directory)/reserve" }
 
     init(directory: String, fileBytes: Int) {
         self.directory = directory
@@ -36,6 +41,23 @@ final class SpareFiles: Sendable {
             if reason != ENOENT { state.withLock { $0.insert(spare, at: 0) } }
             throw StorageFailure("rename a journal file", path: path, errno: reason)
         }
+        keepReserve()
+    }
+
+    /// Puts a short file at `path`. It has room for a checkpoint even if the disk has no free block left.
+    func takeReserve(as path: String) throws(StorageFailure) {
+        keepReserve()
+        hasReserve.store(false, ordering: .relaxed)
+        guard rename(reserve, path) == 0 else { throw StorageFailure("create", path: path, errno: errno) }
+    }
+
+    /// Best effort: without room, the file stays empty.
+    private func keepReserve() {
+        guard !hasReserve.load(ordering: .relaxed) else { return }
+        let fd = open(reserve, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
+        guard fd >= 0 else { return }
+        hasReserve.store(posix_fallocate(fd, 0, off_t(fileBytes / Self.reserveShare)) == 0, ordering: .relaxed)
+        close(fd)
     }
 
     /// Creates a spare if there is none, unless the disk is nearly full. Filling a file takes as long as many commits,

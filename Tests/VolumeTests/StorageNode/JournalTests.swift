@@ -179,13 +179,31 @@ import VolumeModel
             for number in 1...3 { try journal.append([Self.entry(UInt8(number))]) }
             let prepare = try #require(journal.preparation)
             try prepare()
-            func files() throws -> Set<String> { Set(try FileManager.default.contentsOfDirectory(atPath: directory)) }
-            let before = try files()
+            let before = try Self.files(in: directory)
             #expect(before.count == 2)
             try journal.rotate(checkpoint: [])
-            let after = try files()
+            let after = try Self.files(in: directory)
             // The prepared file was used, and no other was created.
             #expect(after.count == 2 && after != before)
+        }
+    }
+
+    /// The files in use and the spares.
+    private static func files(in directory: String) throws -> Set<String> {
+        Set(try FileManager.default.contentsOfDirectory(atPath: directory)).subtracting(["reserve"])
+    }
+
+    @Test func `making room takes no new block`() throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: 1 << 20)
+            try journal.rotate(checkpoint: [])
+            let reserve = try FileManager.default.attributesOfItem(atPath: "\(directory)/reserve")
+            try journal.makeRoom(checkpoint: []) { _ in nil }
+            let used = try FileManager.default.attributesOfItem(atPath: "\(directory)/journal-0000000000000002")
+            #expect(used[.systemFileNumber] as? Int == reserve[.systemFileNumber] as? Int)
+            #expect(used[.size] as? Int == 16 << 10)
+            try journal.rotate(checkpoint: [])
+            #expect(FileManager.default.fileExists(atPath: "\(directory)/reserve"))
         }
     }
 
@@ -378,9 +396,9 @@ import VolumeModel
             let journal = try Journal(directory: directory, fileBytes: 64 << 10)
             for _ in 0..<12 { try journal.rotate(checkpoint: []) }
             journal.recycle { _ in nil }
-            #expect(try FileManager.default.contentsOfDirectory(atPath: directory).count == 12)
+            #expect(try Self.files(in: directory).count == 12)
             journal.trimming()
-            #expect(try FileManager.default.contentsOfDirectory(atPath: directory).count == 9)
+            #expect(try Self.files(in: directory).count == 9)
         }
     }
 
