@@ -85,6 +85,24 @@ def test_a_wiped_host_is_not_counted_on_for_older_clusters(make_region):
     assert "demo cannot commit without this machine" in region.command("down", "--machine", check=False).stderr
 
 
+def test_a_wiped_host_is_still_reported_after_the_volume_has_grown(make_region):
+    machines = Machines(make_region, "--take-over-after", "0", "--group-bytes", "4M")
+    region = machines.region
+    wait_all(region, 1)
+    region.wait_caught_up()
+    machines.kill("b")
+    machines.start_wiped("b")
+    region.wait_nodes("up")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE more (body text)")
+
+        def has_grown():
+            connection.execute("INSERT INTO more SELECT repeat(md5(i::text), 30) FROM generate_series(1, 12000) i")
+            return all(node.get("detail", {}).get("segments") for node in region.status()["nodes"])
+        until("every node has a segment", has_grown, pause=0.2)
+    assert [node["id"] for node in region.status()["nodes"] if "lost its copies" in node.get("reason", "")] == ["b1", "b2"]
+
+
 def test_a_wiped_host_gets_the_metadata_although_nothing_changes(make_region):
     machines = Machines(make_region, "--no-api", "--no-demo")
     region, wiped, _ = machines.by_zone.values()

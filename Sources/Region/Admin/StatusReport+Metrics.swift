@@ -69,13 +69,14 @@ extension StatusReport {
 }
 
 extension StatusReport {
-    /// The fewest copies that any protection group of a cluster has on nodes that are up and not cut off. Nil until its
-    /// volume is filled.
+    /// The fewest copies that any protection group of a cluster has on nodes that are up and not cut off, without those
+    /// that are catching up. Nil until its volume is filled.
     package func copiesUp(of cluster: Cluster) -> Int? {
         guard cluster.isFilled != false else { return nil }
         let working = nodes.compactMap(\.detail).filter { $0.reason == nil }
         let copies = working.copies.filter { $0.segment.volume == cluster.volume }
-        return Dictionary(grouping: copies, by: \.segment.group).values.map(\.count).min() ?? 0
+        return Dictionary(grouping: copies, by: \.segment.group).values
+            .map { $0.count { !$0.segment.isBehind } }.min() ?? 0
     }
 
     /// The most copies that await repair in any protection group of a cluster.

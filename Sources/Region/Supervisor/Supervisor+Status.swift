@@ -267,7 +267,15 @@ extension Supervisor {
                 } else {
                     "run `borealis volume replace \(record.id)`"
                 }
-            let advice = empty.contains(record.id) ? "it has lost its copies (\(remedy))" : nil
+            let behind = detail?.groupsBehind ?? 0
+            let advice: String? =
+                if empty.contains(record.id) {
+                    "it has lost its copies (\(remedy))"
+                } else if behind > 0 {
+                    "catching up on \(behind) of its protection groups"
+                } else {
+                    nil
+                }
             let reason: String? = (detail?.isRolledBack == true ? rollback : nil) ?? detail?.reason
             let silence = keeper.flatMap { isSilent($0) ? "its process does not answer" : $0.reason }
             return StatusReport.Node(

@@ -43,6 +43,9 @@ package struct NodeStatus: Sendable, Codable {
         package var isDamaged: Bool?
         /// In group 0, the highest group in the volume's map.
         package var lastGroup: UInt32?
+
+        /// Whether it counts toward no commit until it has caught up. One that is only damaged still does.
+        package var isBehind: Bool { isUnavailable == true && isDamaged != true }
     }
 
     package var node: NodeID
@@ -58,6 +61,9 @@ package struct NodeStatus: Sendable, Codable {
     package var freeBytes: UInt64?
     /// True if the node is out because it was restored from an older copy, else nil.
     package var isRolledBack: Bool?
+
+    /// How many of its protection groups it has yet to catch up on.
+    package var groupsBehind: Int { reason == nil ? segments.count { $0.isMember && $0.isBehind } : 0 }
 }
 
 extension [NodeStatus] {
@@ -72,12 +78,13 @@ extension [NodeStatus] {
         }
     }
 
-    /// The nodes that are up but have nothing of one of these volumes, although its other copies count on them.
+    /// The nodes that are up but lack the first group of one of these volumes, although its other copies count on them.
     package func lacking(_ volumes: Set<String>) -> Set<NodeID> {
         let first = copies.map(\.segment).filter { $0.group == 0 && volumes.contains($0.volume) }
         let newest = Dictionary(first.map { ($0.volume, $0) }) { $0.membership >= $1.membership ? $0 : $1 }
         let found = filter { status in
-            let own = Set(status.segments.map(\.volume))
+            // Such a node still gets the groups that are opened later.
+            let own = Set(status.segments.filter { $0.group == 0 }.map(\.volume))
             return status.state == .up
                 && newest.contains { !own.contains($0) && $1.sets.allSatisfy { $0.contains(status.node) } }
         }

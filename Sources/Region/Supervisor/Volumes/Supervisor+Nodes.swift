@@ -73,10 +73,14 @@ extension Supervisor {
         }
         let empty = Self.emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
         let lacking = nodes.filter { $0.state != .up || empty.contains($0.id) }.map(\.id)
-        guard nodes.count - lacking.count == Membership.writeQuorum, !lacking.contains("\(node)") else { return }
+        let behind = nodes.filter { $0.detail?.groupsBehind ?? 0 > 0 && !lacking.contains($0.id) }.map(\.id)
+        let unusable = lacking + behind
+        guard nodes.count - unusable.count == Membership.writeQuorum, !unusable.contains("\(node)") else { return }
         throw RegionError(
             "commits would stop during the replacement, because \(node) is one of only four working nodes",
-            remedy: "first start or replace \(lacking.joined(separator: " or "))")
+            remedy: behind.isEmpty
+                ? "first start or replace \(lacking.joined(separator: " or "))"
+                : "wait for \(behind.joined(separator: " and ")) to catch up")
     }
 
     /// The way out if two zones were restored from older copies, so that no node can be replaced. With only one of them
