@@ -120,7 +120,8 @@ extension SegmentMachine {
     /// earlier ones, and does not include this segment, whose SCL ends at the hole.
     /// - Returns: the end of the last part forgotten, if any
     public mutating func forgetBacklog(into actions: inout [SegmentAction]) -> LSN? {
-        // Parts that follow a lost one may have been acknowledged.
+        // Parts that follow a lost one may have been acknowledged. If even its header is gone, that cannot be known,
+        // and they keep three copies.
         guard lost.isEmpty,
             let kept = loose.lastIndex(where: { $0.header.end <= knownVDL && $0.header.epoch == tenure.epoch })
         else { return nil }

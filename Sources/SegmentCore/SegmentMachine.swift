@@ -137,6 +137,21 @@ public struct SegmentMachine: Sendable {
     /// Whether it holds parts beyond a hole.
     public var hasHoles: Bool { !loose.isEmpty }
 
+    /// Whether the payloads beyond a hole are longer than this. Stops counting there.
+    public func hasBacklog(over bytes: Int) -> Bool {
+        var sum = 0
+        return loose.contains { entry in
+            sum += Int(entry.header.payloadBytes)
+            return sum > bytes
+        }
+    }
+
+    /// Where the last hole ends; nil if there is none. O(parts after it).
+    public var lastHoleEnd: LSN? {
+        loose.indices.last { $0 == 0 || loose[$0].header.previous != loose[$0 - 1].header.end }
+            .map { loose[$0].header.previous }
+    }
+
     func isDurable(_ entry: Entry) -> Bool { entry.token <= flushedToken }
 
     // MARK: - Messages

@@ -59,12 +59,6 @@ final class HostedSegment: @unchecked Sendable {
         self.tail = tail
     }
 
-    /// Payload bytes of the parts above the SCL.
-    var backlogBytes: Int {
-        let scl = machine.scl
-        return machine.retained.reduce(0) { $0 + ($1.end > scl ? Int($1.payloadBytes) : 0) }
-    }
-
     /// Decides whether to skip a part from the writer, and remembers it if so.
     func passesOver(_ part: BatchHeader) -> Bool {
         if isBacklogged, !machine.hasHoles { isBacklogged = false }

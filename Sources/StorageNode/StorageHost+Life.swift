@@ -143,7 +143,13 @@ extension StorageHost {
     private func dropBacklogs() {
         // Back-pressure keeps any other journal below this. Its holes may close later in the replay.
         guard bytesHeld > 2 * configuration.tailBytesMax else { return }
-        for key in state.withLock({ $0.unlayered }) { dropTail(key) { $0.machine.hasHoles } }
+        state.withLock { state in
+            for segment in state.segments.values where segment.machine.hasHoles {
+                // The group's other nodes have yet to cut the newest parts.
+                let (vdl, spared) = (segment.machine.knownVDL.value, UInt64(configuration.tailBytesMax))
+                if vdl > spared { segment.tail.drop(upTo: LSN(vdl - spared))() }
+            }
+        }
     }
 
     /// Forgets replayed payloads that no segment holds: their parts are in layers by now, or annulled.

@@ -124,7 +124,8 @@ extension StorageHost {
                     // The entry of a part that is known to be damaged stays in place.
                     guard let segment = state.segments[id], segment.machine.lost.isEmpty else { continue }
                     // So does a long backlog, which may be gigabytes and is obsolete after the copy.
-                    if !segment.isCopying || segment.backlogBytes <= configuration.tailBytesMax { idle.note(segment) }
+                    if segment.isCopying, segment.machine.hasBacklog(over: configuration.tailBytesMax) { continue }
+                    idle.note(segment)
                 }
                 return idle
             }

@@ -267,8 +267,7 @@ extension StorageHost {
     /// Forgets payloads that the local members of the group have in layers. A member that needs a copy, is replaying
     /// or is cut off may take long enough to fill memory, so it is ignored and later reads the payloads from its
     /// journal. If all members need a copy, as after a zone's outage, everything known to be history is dropped.
-    /// - Parameter isBehind: which other members to ignore
-    func dropTail(_ key: GroupKey, ignoring isBehind: (HostedSegment) -> Bool = { _ in false }) {
+    func dropTail(_ key: GroupKey) {
         let free = state.withLock { state -> (@Sendable () -> Void)? in
             let members = state.nodes.compactMap { node -> HostedSegment? in
                 let id = key.segment(on: node)
@@ -278,7 +277,7 @@ extension StorageHost {
                 else { return nil }
                 return segment
             }
-            let settled = members.filter { $0.keepsItsLayers && !isBehind($0) }
+            let settled = members.filter(\.keepsItsLayers)
             let ready = settled.filter { state.hears($0.id.node) }
             let floors = (ready.isEmpty ? settled : ready).map(\.machine.floor.lsn)
             guard let end = floors.min() ?? members.map(\.machine.knownVDL).min() else { return nil }

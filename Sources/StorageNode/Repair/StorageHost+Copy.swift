@@ -47,8 +47,9 @@ extension StorageHost {
             guard !isStopping else { return }
             logger.error("cannot copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
             state.withLock { state in
-                guard state.segments[id] === segment, segment.backlogBytes > configuration.layerBytes else { return }
-                forgetBacklog(of: segment, in: &state)
+                if state.segments[id] === segment, segment.machine.hasBacklog(over: configuration.layerBytes) {
+                    forgetBacklog(of: segment, in: &state)
+                }
             }
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
             try? endCopy(of: segment, patience: 1)
@@ -64,19 +65,22 @@ extension StorageHost {
 
     private func copySegment(_ segment: HostedSegment, from node: NodeID) throws {
         let id = segment.id
-        let passedOver = state.withLock { _ in
+        let (missed, isRepair) = state.withLock { state in
             segment.awaitsCopy = false
-            return exchange(&segment.passedOver, with: .zero)
+            let missed = max(exchange(&segment.passedOver, with: .zero), segment.machine.lastHoleEnd ?? .zero)
+            return (missed, state.unrepaired.contains(id) || segment.lacksLayers)
         }
         // Wait for the current merge step, which may include this segment. Later steps skip it.
         mergeStep.withLock { _ in }
+        // The parts before the hole would pin the journal for the whole copy. A failure here is no reason not to copy.
+        while !isRepair, let draft = try? draftLayer(segment), (try? cutLayer(segment, draft)) == true {}
         let own = state.withLock { _ in segment.machine.floor }
         func layers(upTo lsn: LSN) throws -> ByteBuffer {
             try ask(.layers(volume: id.volume, group: id.group, node: node, atLeast: lsn), of: node)
         }
-        // Prefer layers that include the skipped parts. Otherwise peers may cut those during the copy, forcing another
+        // Prefer layers that include all missing parts. Otherwise peers may cut those during the copy, forcing another
         // copy. The request can fail, since the parts may never become history.
-        let whole = passedOver > own.previous ? try? layers(upTo: passedOver) : nil
+        let whole = missed > own.previous ? try? layers(upTo: missed) : nil
         // A floor may lie beyond its last part, where the VDL was. A peer with a lower floor may never get there: if a
         // takeover has annulled the next part, it has no more to put into layers until the group is written to again.
         var answer = try whole ?? layers(upTo: own.previous)

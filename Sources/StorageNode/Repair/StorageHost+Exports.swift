@@ -44,9 +44,11 @@ extension StorageHost {
     }
 
     func beginExport(_ id: SegmentID, atLeast: LSN) throws -> ByteBuffer {
-        for _ in 0..<10 {
+        for attempt in 0..<10 {
             // On a slow disk, one node after another would outlast the caller's patience on every attempt.
-            cutLayers(id.groupKey, inParallel: true)
+            let hasAdvanced = cutLayers(id.groupKey, inParallel: true)
+            // The last parts may not be known to be durable yet.
+            if attempt > 0, !hasAdvanced { rest(milliseconds: 20) }
             guard let segment = settledSegment(id) ?? damagedSegment(id) else { continue }
             let export = segment.layers.export()
             let begun = releasingExports { state -> (UInt64, Floor)? in

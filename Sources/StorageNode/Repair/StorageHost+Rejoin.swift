@@ -31,7 +31,7 @@ extension StorageHost {
                 state.starting.remove(node)
                 forgetReplayed(in: &state)
                 for segment in state.segments.values where segment.id.node == node {
-                    segment.isBacklogged = segment.backlogBytes > configuration.layerBytes
+                    segment.isBacklogged = segment.machine.hasBacklog(over: configuration.layerBytes)
                 }
                 return state.withdrawSegmentsLackingPayloads(of: [node])
             }

@@ -273,8 +273,12 @@ private typealias F = HostFixture
     /// a2: | copies, and journals parts ...... | the journal's disk is full | skips parts ... | copies again
     @Test func `a copy that fills the journal's disk holds up no other node`() throws {
         let (hasBegun, mayGoOn) = (Latch(), Latch())
+        let layers = Atomic(0)
         @Sendable func pause(_ step: StoreStep) {
-            guard step == .layerCreated, F.isOnThread("copy") else { return }
+            // The first layer is of a2's own part.
+            guard step == .layerCreated, F.isOnThread("copy"), layers.add(1, ordering: .relaxed).oldValue > 0 else {
+                return
+            }
             hasBegun.open()
             _ = mayGoOn.wait(.seconds(120))
         }
@@ -311,12 +315,56 @@ private typealias F = HostFixture
         }
     }
 
-    /// Adds a2 once a1 has layers, so that it needs a copy. Returns the end of the log.
+    /// a1: | parts 1 and 2, in layers | parts 3 to 8, which it has no time to cut ... | cuts them
+    /// a2:                                            | part 8 | copies a1's layers .............. |
+    @Test func `a copy reaches the first part that its node has, however much its peer has yet to cut`() throws {
+        let isBusy = Atomic(false)
+        let (isCutting, mayCut, isCopying, mayCopy) = (Latch(), Latch(), Latch(), Latch())
+        @Sendable func pause(_ step: StoreStep) {
+            guard step == .layerCreated else { return }
+            if F.isOnThread("copy") {
+                isCopying.open()
+                _ = mayCopy.wait(.seconds(60))
+            } else if isBusy.exchange(false, ordering: .relaxed) {
+                isCutting.open()
+                _ = mayCut.wait(.seconds(60))
+            }
+        }
+        try F.run(onLayerStep: pause) { fixture in
+            defer { for latch in [mayCut, mayCopy] { latch.open() } }
+            let (host, other) = (fixture.host, fixture.about(group: 2))
+            fixture.install(F.both, on: F.a1)
+            let layered = try fixture.append(2, after: .zero, to: [F.a1])
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == layered.value }
+            other.install([F.a1], on: F.a1)
+            isBusy.store(true, ordering: .relaxed)
+            _ = try other.append(1, after: .zero, to: [F.a1])
+            try #require(isCutting.wait(.seconds(30)))
+
+            let missed = try fixture.append(5, after: layered, to: [F.a1])
+            let end = try fixture.append(1, after: missed, to: [F.a1])
+            try host.inject(.isolate([F.a1]))
+            fixture.install(F.both, on: F.a2)
+            _ = try fixture.append(1, after: missed, to: [F.a2])
+            try host.inject(.heal)
+            try #require(isCopying.wait(.seconds(30)))
+            #expect(fixture.segment(of: F.a2)?.isBehind == true)
+            mayCut.open()
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+            mayCopy.open()
+            #expect(try content(of: F.a1, at: end, in: fixture) == content(of: F.a2, at: end, in: fixture))
+            #expect(host.status()[1].repaired == 1, "copied once")
+        }
+    }
+
+    /// Leaves a2 with one part that is in no layer, and in need of a copy. Returns the end of the log.
     private func fallBehind(in fixture: HostFixture) throws -> LSN {
-        fixture.install(F.both, on: F.a1)
-        let end = try fixture.append(100, after: .zero, to: [F.a1])
-        try fixture.wait { fixture.segment(of: F.a1)?.layered ?? 0 > 0 }
-        fixture.install(F.both, on: F.a2)
+        for node in F.both { fixture.install(F.both, on: node) }
+        let first = try fixture.append(after: .zero, to: F.both)
+        try fixture.host.inject(.killNode(F.a2))
+        let end = try fixture.append(100, after: first, to: [F.a1])
+        try fixture.wait { fixture.segment(of: F.a1)?.layered ?? 0 > first.value }
+        try fixture.host.inject(.startNode(F.a2))
         return end
     }
 

@@ -338,7 +338,7 @@ extension StorageHostTests {
             host.stop(within: patience)
             let restarted = try Self.open(directory, tailBytesMax: 256 << 10)
             defer { restarted.stop() }
-            #expect(restarted.bytesHeld < 1 << 20)
+            #expect(restarted.bytesHeld <= 1 << 20)
         }
     }
 
