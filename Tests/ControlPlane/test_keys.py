@@ -211,7 +211,7 @@ def test_an_old_copy_of_the_key_ring_is_not_rotated(own):
 
     own.region.down()
     path.write_text(outdated)
-    own.region.command("up", "--detach", "--timeout", 5, check=False)
+    assert "lacks version 2" in own.region.command("up", "--detach").stderr
     own.wait_answers()
     with pytest.raises(kms.exceptions.KMSInvalidStateException, match="lacks version 2"):
         kms.rotate_key_on_demand(KeyId=key)

@@ -45,7 +45,26 @@ def test_port_in_use(make_region):
         taken.listen()
         refuse(region, "--detach", "--port", taken.getsockname()[1], says=["in use", "--port"])
     with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
-        assert database.execute("SELECT port FROM cluster").fetchall() == [(15432,)], "a refused port is not remembered"
+        assert database.execute("SELECT port FROM cluster").fetchall() == [], "a refused port is not remembered"
+
+
+@pytest.mark.long
+def test_a_refused_start_changes_nothing(make_region):
+    def metadata():
+        with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+            return list(database.iterdump())
+    region = make_region()
+    region.up("--backup-days", 35)
+    region.down()
+    before = metadata()
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        for *mistake, says in [
+            ("--engine", "both", "--mariadb-port", port, "in use"), ("--api-port", port, "in use"),
+            ("--region-name", "eu-west-1", "cannot be changed"), ("--state", "etcd://127.0.0.1:1", "cannot be changed"),
+        ]:
+            refuse(region, "--detach", "--backup-days", 0, "--set", "postgres:work_mem=1MB", *mistake, says=says)
+            assert metadata() == before
 
 
 @pytest.mark.long

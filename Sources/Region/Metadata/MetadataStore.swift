@@ -69,6 +69,19 @@ package final class MetadataStore: Sendable {
         RegionError("cannot write \(path): No space left on device", remedy: "make room on its disk")
     }
 
+    /// A copy in memory, for `rollBack`.
+    func savepoint() throws -> DatabaseQueue {
+        let copy = try DatabaseQueue()
+        try database.backup(to: copy)
+        return copy
+    }
+
+    /// Atomically undoes all changes since. None may have reached the copies, which would then be newer.
+    func rollBack(to savepoint: DatabaseQueue) throws {
+        try savepoint.backup(to: database)
+        known.withLock { $0.lists = Lists() }
+    }
+
     /// Runs a transaction.
     func write<Result>(_ body: (Database) throws -> Result) throws -> Result {
         do { return try database.write(body) } catch DatabaseError.SQLITE_FULL { throw Self.diskIsFull(database.path) }

@@ -27,15 +27,21 @@ extension RegionSetup {
         try metadata.set(Self.nameSetting, to: known ?? options.regionName ?? RegionDefaults.name)
     }
 
+    /// Checks and saves the API's options, also for a later start if this one has no API.
+    func takeControlOptions() throws {
+        if options.state != nil { _ = try store() }
+        _ = try (storeFiles(), auditedCalls())
+        guard options.api, let port = options.apiPort else { return }
+        guard Ports.claim(port) else {
+            throw RegionError("port \(port) is in use", remedy: "choose another with --api-port, or --no-api")
+        }
+        try metadata.set(Self.portSetting, to: "\(port)")
+    }
+
     /// Chooses the API's port and writes the settings of its process.
     /// - Returns: whether the region is to have an API
     func prepareControl() throws -> Bool {
-        guard options.api else {
-            // Remember these options for a later start with the API.
-            if options.state != nil { _ = try store() }
-            _ = try (storeFiles(), auditedCalls())
-            return false
-        }
+        guard options.api else { return false }
         let port = try apiPort()
         let configuration = ControlConfiguration(
             region: try name, host: RegionDefaults.host, port: port, network: try apiNetwork(port: port),
@@ -98,15 +104,9 @@ extension RegionSetup {
         return try metadata.setting(Self.auditSetting).flatMap { AuditedCalls(rawValue: $0) }
     }
 
-    /// A requested port must be free. If the remembered and the default port are taken, another one is chosen.
+    /// If none was requested, and the remembered and the default port are taken, another one is chosen.
     private func apiPort() throws -> Int {
-        if let wanted = options.apiPort {
-            guard Ports.claim(wanted) else {
-                throw RegionError("port \(wanted) is in use", remedy: "choose another with --api-port, or --no-api")
-            }
-            try metadata.set(Self.portSetting, to: "\(wanted)")
-            return wanted
-        }
+        if let wanted = options.apiPort { return wanted }
         let remembered = try metadata.setting(Self.portSetting).flatMap { Int($0) }
         let taken = Set(try metadata.nodes().map(\.port) + runnableClusters().map(\.port))
         for port in [remembered, ControlConfiguration.defaultPort] {

@@ -33,7 +33,11 @@ extension RegionSetup {
     /// The key error that keeps a cluster's instances from starting, if any. Running ones have the data key and
     /// continue.
     func keyObstacle(to cluster: ClusterRecord) -> KeyringError? {
-        let volume = try? metadata.volume(of: cluster)
-        return volume.flatMap { keyring.obstacle(to: $0.dataKey.masterKey) }
+        guard let dataKey = try? metadata.volume(of: cluster).dataKey else { return nil }
+        guard let key = [dataKey, cluster.password].first(where: keyring.predates) else {
+            return keyring.obstacle(to: dataKey.masterKey)
+        }
+        return KeyringError(
+            "the key ring lacks version \(key.version) of \(key.masterKey)", remedy: "restore its newest copy")
     }
 }

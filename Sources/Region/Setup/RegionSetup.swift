@@ -83,16 +83,16 @@ struct RegionSetup {
         (engines, settings) = try Self.checked(options, usual, directory: directory, environment: environment)
         try ShimLibrary.install(to: directory.shim, executable: executable, environment: environment)
         authority = try LocalAuthority(directory: directory.tls)
+        // Options are saved as they are checked. Those of a refused start must not take effect at the next.
+        let (saved, unchanged) = (metadata, try metadata.savepoint())
+        var isComplete = false
+        defer { if !isComplete { try? saved.rollBack(to: unchanged) } }
         layout = try Self.layout(options, metadata)
         (address, hosts) = try Self.machines(options, metadata)
         network = try Self.network(options.network, besides: hosts, metadata)
         servesAtMachines = try Self.servesAtMachines(hosts, metadata)
         try writeInvitations()
         try chooseNodes()
-        let former = try metadata.clusters()
-        var isComplete = false
-        // A refused port must not stop the next start.
-        defer { if !isComplete { try? restorePorts(of: former) } }
         for kind in kinds { try prepareCluster(kind, settings[kind] ?? [], isAlone: kinds.count == 1) }
         try completeInstances()
         try addReaders(to: kinds)
@@ -105,15 +105,8 @@ struct RegionSetup {
         if let bytes = options.prefetchBytes { try metadata.set("prefetchBytes", to: "\(bytes)") }
         if let bytes = options.cacheBytes { try metadata.set("cacheBytes", to: "\(bytes)") }
         try checkPorts()
+        try takeControlOptions()
         isComplete = true
-    }
-
-    /// New clusters get their engine's usual port.
-    private func restorePorts(of former: [ClusterRecord]) throws {
-        for cluster in try metadata.clusters() {
-            let port = former.first { $0.id == cluster.id }?.port ?? cluster.engine.defaultPort
-            try metadata.setPort(port, cluster: cluster.id)
-        }
     }
 
     /// Starts a new region with an older region's keys, so that its backups can be restored here. Idempotent, even if

@@ -135,6 +135,9 @@ struct Up: ParsableCommand {
         // A process reading through a pipe is waiting for this output.
         defer { fflush(nil) }
         let keys = aws.api && report.host == nil ? Env.awaitKeys(region.directory) : nil
+        if aws.api, report.host == nil, keys == nil {
+            Terminal.note("the AWS API is not responding yet: see \(region.directory.log(ControlConfiguration.role))")
+        }
         if json { return try report.printJSON() }
         if let trouble = report.misrouting { Terminal.note(trouble) }
         if let host = report.host {
@@ -154,11 +157,7 @@ struct Up: ParsableCommand {
             for line in lines { print("  \(line)") }
         }
         if report.clusters.isEmpty { print("the region is up, with no clusters") }
-        guard aws.api else { return }
-        guard let keys else {
-            return Terminal.note(
-                "the AWS API is not responding yet: see \(region.directory.log(ControlConfiguration.role))")
-        }
+        guard let keys else { return }
         print("the AWS API is listening at \(keys.endpoint): `borealis env` prints the keys")
         if let endpoint = keys.networkEndpoint {
             print("and for other machines at \(endpoint): `borealis env --network` prints what they need")
