@@ -82,7 +82,7 @@ extension Reconciler {
         case .available where cluster.password != nil: try await changePassword(of: cluster, members, found, nil)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available)
-        case .failingOver where members.contains { isWriter($0, cluster) && holdsUpFailover($0, found) }:
+        case .failingOver where members.contains { isWriter($0, cluster) && holdsUpFailover($0, cluster, found) }:
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         case .failingOver: try await failOver(cluster, found)
         case .backtracking: try await goBack(cluster, found)

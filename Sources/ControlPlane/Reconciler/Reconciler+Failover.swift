@@ -37,9 +37,11 @@ extension Reconciler {
 
     /// Whether a failover waits for a writer that cannot start. It must then be given up, because the reboot or
     /// deletion that would help is not carried out during one.
-    func holdsUpFailover(_ writer: InstanceRecord, _ found: ObservedCluster?) -> Bool {
+    func holdsUpFailover(_ writer: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?) -> Bool {
         if writer.status == .incompatibleParameters { return true }
-        guard found?.failover?.isComplete == false, let running = found?.instance(writer.planeID), running.isFailing
+        // A later request may replace that writer.
+        guard let failover = found?.failover, !failover.isComplete, cluster.failoverWish?.after != failover.number,
+            let running = found?.instance(writer.planeID), running.isFailing
         else { return false }
         return writer.status == .deleting || running.generation != writer.generation
     }
