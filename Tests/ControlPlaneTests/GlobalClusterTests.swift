@@ -294,6 +294,18 @@ import Testing
         #expect(state.globalClusters[new.id] == new)
     }
 
+    @Test func `a failover outranks an earlier one that its region has missed`() async throws {
+        let shared = try await global(Self.there, Self.far)
+        for (first, second) in [(Self.there, Self.far), (Self.far, Self.there)] {
+            var (old, new) = (shared, shared)
+            old.takeOver(in: first, at: Timestamp(seconds: 1_800_000_000))
+            new.takeOver(in: second, at: Timestamp(seconds: 1_800_000_060))
+            var state = DesiredState()
+            state.learn([old, new])
+            #expect(state.globalClusters[new.id] == new)
+        }
+    }
+
     @Test func `when two regions take over at once, all agree on the winner`() async throws {
         let shared = try await global(Self.there, Self.far)
         var (one, other) = (shared, shared)

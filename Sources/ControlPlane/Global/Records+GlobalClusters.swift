@@ -14,6 +14,8 @@ package struct GlobalClusterRecord: StateRecord {
     static let membersMax = 11
     /// A failover skips this many terms, so that it outranks the switchovers that its region has not heard of.
     private static let skippedTerms = 1000
+    /// The start of 2025, from which a failover's term counts seconds.
+    private static let firstSecond = 1_735_689_600
 
     /// The region name breaks the tie when two regions claim the same number concurrently.
     package struct Term: Codable, Comparable, Sendable {
@@ -198,9 +200,10 @@ extension GlobalClusterRecord {
     }
 
     /// Makes a region's cluster the primary, regardless of any writes that it has not received from the old primary.
-    package mutating func takeOver(in region: String) {
-        transition = Transition(from: primary ?? region, to: region, allowsDataLoss: true, began: .now)
-        term.number += Self.skippedTerms
+    package mutating func takeOver(in region: String, at time: Timestamp = .now) {
+        transition = Transition(from: primary ?? region, to: region, allowsDataLoss: true, began: time)
+        // The time makes it outrank earlier failovers too. The limit leaves room for more terms if the clock is wrong.
+        term.number = max(term.number + Self.skippedTerms, min(Int(time.seconds) - Self.firstSecond, 1 << 29))
         begin(with: region, decidedBy: region)
         // Another region may begin a term of this number at the same time.
         lossTerm = term.number << 32 | Int(UInt32.random(in: 0 ... .max))

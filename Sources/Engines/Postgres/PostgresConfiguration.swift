@@ -303,6 +303,8 @@ package struct PostgresConfiguration: Sendable {
         var fields = [
             ("host", source.host), ("port", "\(source.port)"), ("user", account.user), ("passfile", passwordFile),
             ("application_name", name), ("connect_timeout", "3"),
+            // pg_basebackup has no timeout, and only reads.
+            ("keepalives_idle", "30"), ("keepalives_interval", "10"),
         ]
         if source.hasTLS == true, let authority {
             fields += [("sslmode", "verify-full"), ("sslrootcert", authority)]
