@@ -74,8 +74,10 @@ extension Supervisor {
         let empty = Self.emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
         let lacking = nodes.filter { $0.state != .up || empty.contains($0.id) }.map(\.id)
         let behind = nodes.filter { $0.detail?.groupsBehind ?? 0 > 0 && !lacking.contains($0.id) }.map(\.id)
-        let unusable = lacking + behind
-        guard nodes.count - unusable.count == Membership.writeQuorum, !unusable.contains("\(node)") else { return }
+        let working = nodes.count - lacking.count
+        guard working >= Membership.writeQuorum, working - behind.count <= Membership.writeQuorum,
+            !(lacking + behind).contains("\(node)")
+        else { return }
         throw RegionError(
             "commits would stop during the replacement, because \(node) is one of only four working nodes",
             remedy: behind.isEmpty
