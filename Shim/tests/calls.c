@@ -203,7 +203,6 @@ static int copy_standard_streams(const char *to) {
 static int interrupted_fd;
 
 static void write_last_words(int number) {
-    alarm(20);
     MUST(pwrite(interrupted_fd, "farewell", 8, 0) == 8 && signal(number, SIG_DFL) != SIG_ERR && raise(number) == 0);
 }
 
@@ -476,8 +475,11 @@ int main(int count, char **arguments) {
     FAILS(renameat2(AT_FDCWD, "direct", AT_FDCWD, "copy", RENAME_EXCHANGE) < 0, EINVAL);
     FAILS(renameat2(AT_FDCWD, "direct", AT_FDCWD, "copy", RENAME_NOREPLACE) < 0, EEXIST);
     MUST(renameat2(AT_FDCWD, "direct", AT_FDCWD, "moved", RENAME_NOREPLACE) == 0);
-    MUST(unlink("moved") == 0 && write(fd, page, 100) == 100 && fsync(fd) == 0); // write after the last unlink
-    close(fd);
+    // A write after the last unlink. Blocks that are absent by then are lost, so a mapping keeps them from eviction.
+    const int mapped = open("moved", O_RDONLY);
+    void *pin = mmap(NULL, 1, PROT_READ, MAP_PRIVATE, mapped, 0);
+    MUST(pin != MAP_FAILED && unlink("moved") == 0 && write(fd, page, 100) == 100 && fsync(fd) == 0);
+    MUST(munmap(pin, 1) == 0 && close(mapped) == 0 && close(fd) == 0);
     FAILS(unlink("moved") < 0, ENOENT);
     FAILS(rmdir("x") < 0, ENOTEMPTY);
     MUST(remove("d/g") == 0 && remove("at") == 0);
@@ -522,9 +524,12 @@ int main(int count, char **arguments) {
     MUST(fd >= 0 && pwrite(fd, "after", 5, 100) == 5);
     close(fd);
     MUST(rename(foreign, "imported") == 0 && size_of("imported") == 20); // replaces
-    // A rename out of the volume that races with an eviction gets EXDEV, which makes the caller copy the file.
-    if (rename("imported", "out.tmp") == 0) MUST(rename("out.tmp", "back") == 0);
-    else MUST(errno == EXDEV && getenv("IS_EVICTING") && rename("imported", "back") == 0);
+    // A rename across the boundary that races with an eviction gets EXDEV, which makes the caller copy the file.
+    if (rename("imported", "out.tmp") == 0) {
+        while (rename("out.tmp", "back") != 0) MUST(errno == EXDEV && getenv("IS_EVICTING"));
+    } else {
+        MUST(errno == EXDEV && getenv("IS_EVICTING") && rename("imported", "back") == 0);
+    }
     MUST(symlink("back", "pointer") == 0 && lchmod("back", 0640) == 0);
     FAILS(rename("pointer", "pointer.tmp") < 0, EXDEV);
     FAILS(link("local2.tmp", "y") < 0, EXDEV);

@@ -65,7 +65,6 @@ static void check_deserters(void) {
     for (int i = 0; i < PROGRAMS; i++) {
         pid_t pid = fork();
         if (pid == 0) {
-            alarm(20);
             _exit(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1 << 20, 1 << 20}) || pread(fd, other, 1, 2 << 20));
         }
         // They stay zombies.

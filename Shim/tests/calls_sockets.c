@@ -8,7 +8,6 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <sysexits.h>
-#include <time.h>
 
 #include "borealis_client.h"
 #include "calls.h"
@@ -48,9 +47,8 @@ void check_requests(void) {
     MUST(client.ring->requests.rest > 0 && client.ring->requests.rest != BX_WATCHED);
 
     pthread_create(&thread, NULL, send_requests, &client);
-    const time_t began = time(NULL);
     for (char i = 0; i < 100; i++) {
-        while (recv(pair[0], &byte, 1, MSG_DONTWAIT) != 1) MUST(errno == EAGAIN && time(NULL) - began < 30);
+        while (recv(pair[0], &byte, 1, MSG_DONTWAIT) != 1) MUST(errno == EAGAIN);
         MUST(byte == i);
         __atomic_store_n(&client.answered, i + 1, __ATOMIC_SEQ_CST);
     }

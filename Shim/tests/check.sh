@@ -15,13 +15,14 @@ shim=$out/libborealis_shim.so
 pg_bin=${PG_BIN:-/usr/lib/postgresql/15/bin}
 pg_local='postmaster.pid:postmaster.opts:pgsql_tmp*:pg_internal.init*:.s.PGSQL*'
 maria_local='*.err:*.pid:ib_buffer_pool*:ibtmp1'
+hang_seconds=600 # only a hang reaches this limit, even on a busy machine
 failed=0
 cd "$work" || exit 1
 
 mirror() { # user name-of-directory arguments ...
     local user=$1 dir=$2
     shift 2
-    timeout 120 "$out/mirror" --shim "$shim" --root "$work/$dir" --user "$user" "$@"
+    timeout $hang_seconds "$out/mirror" --shim "$shim" --root "$work/$dir" --user "$user" "$@"
 }
 fresh() { # user directory ...
     local user=$1
@@ -41,7 +42,8 @@ run() {
     elif [ $? = $skipped ]; then
         echo "skip $name ($(tail -1 "$work/$name.log"))"
     else
-        echo "FAIL $name ($((SECONDS - from)) s)"
+        # scripts/test repeats this line at the end of its output.
+        echo "FAILED shim $name ($((SECONDS - from)) s): $(tail -2 "$work/$name.log" | cut -c1-160 | paste -sd'|')"
         tail -40 "$work/$name.log" | sed 's/^/     /'
         failed=1
     fi
@@ -281,7 +283,7 @@ copy_mirror() {
 prefix_is_sound() {
     chown -R postgres "$work/copy.mirror/tree" && chmod 700 "$work/copy.mirror/tree"
     fresh postgres pg.sock
-    timeout 240 su postgres -s /bin/sh -c "$out/pg.sh $work/copy.mirror/tree $work/pg.sock sums amcheck" &&
+    timeout $hang_seconds su postgres -s /bin/sh -c "$out/pg.sh $work/copy.mirror/tree $work/pg.sock sums amcheck" &&
         grep -q 'was interrupted' "$work/pg.sock/server.log"
 }
 test_postgres_killed() {
@@ -313,7 +315,7 @@ test_mariadb_killed() {
     mirror mysql my2 --attach holes --kill-after 1 --from "$work/my.sock/loaded" \
         --mirror "$work/copy.mirror" --local "$maria_local" -- "$out/maria.sh" "$work/my2" "$work/my.sock" start forever || return 1
     chown -R mysql "$work/copy.mirror"
-    timeout 240 su mysql -s /bin/sh -c "$out/maria.sh $work/copy.mirror/tree $work/my.sock start check money stop"
+    timeout $hang_seconds su mysql -s /bin/sh -c "$out/maria.sh $work/copy.mirror/tree $work/my.sock start check money stop"
 }
 
 tests="$*"

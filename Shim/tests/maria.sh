@@ -11,8 +11,8 @@ for work in "$@"; do
     case $work in
     install)
         mariadb-install-db --no-defaults --datadir="$data" --innodb-use-native-aio=0 --innodb-doublewrite=0 \
-            --innodb-log-file-size=24M --auth-root-authentication-method=normal --skip-test-db >"$sock/install.log" 2>&1 ||
-            { cat "$sock/install.log" >&2; exit 1; } ;;
+            --innodb-log-file-size=24M --tmpdir="$sock" --auth-root-authentication-method=normal --skip-test-db \
+            >"$sock/install.log" 2>&1 || { cat "$sock/install.log" >&2; exit 1; } ;;
     start | start-binlog)
         [ "$work" = start ] || options="$options --log-bin=$data/binlog --sync-binlog=1 --server-id=1 --innodb-flush-log-at-trx-commit=2"
         mariadbd $options --socket="$sock/maria.sock" --pid-file="$sock/maria.pid" --skip-networking \
@@ -20,10 +20,8 @@ for work in "$@"; do
         server=$!
         trap 'kill -KILL $server 2>/dev/null || true' EXIT
         client() { env -u LD_PRELOAD -u BOREALIS_RING mariadb --no-defaults -uroot -S "$sock/maria.sock" "$@"; }
-        tries=0
         until client -e 'select 1' >/dev/null 2>&1; do
-            tries=$((tries + 1))
-            if [ $tries -gt 1200 ] || ! kill -0 $server 2>/dev/null; then
+            if ! kill -0 $server 2>/dev/null; then
                 cat "$sock/maria.log" >&2
                 exit 1
             fi

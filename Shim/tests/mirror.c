@@ -53,7 +53,7 @@ static long latency, kill_after, fail_after;
 static const char *from;
 static uint32_t highest_penalty;
 static uint64_t log_bytes = 32 << 20;
-static char ring_path[PATH_MAX], tree[PATH_MAX], objects[PATH_MAX];
+static char ring_path[] = "/dev/shm/borealis-mirror-XXXXXX", tree[PATH_MAX], objects[PATH_MAX];
 static bx_ring *ring;
 static bx_file *files;
 static bx_maps maps;
@@ -98,8 +98,7 @@ static bool is_local(const char *name) {
 static void make_ring(void) {
     const uint64_t slots = 1 << 16, fetch_slots = 16;
     uint64_t at = 65536;
-    snprintf(ring_path, sizeof ring_path, "/dev/shm/borealis-mirror-%d", getpid());
-    int fd = open(ring_path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int fd = mkostemp(ring_path, O_CLOEXEC);
     if (fd < 0) fatal("cannot create %s", ring_path);
     uint64_t table = at;
     at += slots * sizeof(bx_file);
@@ -706,8 +705,8 @@ int main(int count, char **arguments) {
             __atomic_fetch_add(&ring->durable_seq, 1, __ATOMIC_SEQ_CST);
             wake(&ring->durable_seq);
         }
-        if (interrupted || passed > 300) {
-            if (!problems) problem("interrupted, or the command took more than 300 seconds");
+        if (interrupted) {
+            if (!problems) problem("interrupted, or the time limit has passed");
             kill_descendants();
         }
     }

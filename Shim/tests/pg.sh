@@ -14,10 +14,8 @@ client() { env -u LD_PRELOAD -u BOREALIS_RING PGHOST="$sock" PGUSER=postgres "$@
     -c log_min_messages=warning -c autovacuum_naptime=5s -c max_prepared_transactions=4 $PG_OPTIONS >"$sock/server.log" 2>&1 &
 server=$!
 trap 'kill -QUIT $server 2>/dev/null || true' EXIT
-tries=0
 until client "$bin/pg_isready" -q; do
-    tries=$((tries + 1))
-    if [ $tries -gt 1200 ] || ! kill -0 $server 2>/dev/null; then
+    if ! kill -0 $server 2>/dev/null; then
         cat "$sock/server.log" >&2
         exit 1
     fi

@@ -109,7 +109,8 @@ static void check_full_socket(void) {
     static char much[1 << 20];
     const struct session session = connected(true);
     become_prompt(session);
-    while (send(session.server, much, sizeof much, 0) > 0) continue;
+    // A send with a timeout is interrupted if the process is stopped and continued (signal(7)). Engines repeat it.
+    while (send(session.server, much, sizeof much, 0) > 0 || errno == EINTR) continue;
     MUST(errno == EAGAIN);
     disconnect(session);
 }
