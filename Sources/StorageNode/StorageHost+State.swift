@@ -23,8 +23,10 @@ extension StorageHost {
         var uncompacted: Set<GroupKey> = []
         /// Segments whose last merge did not fit on the disk. They are not merged until their retry is due.
         var cramped: Set<SegmentID> = []
-        /// A group with so many layers that its next cut waits for merging.
+        /// A group with so many layers that its cuts are delayed.
         var overgrown: GroupKey?
+        /// The segments of the merge step that is under way.
+        var inMergeStep: [SegmentID] = []
         /// Volumes in the journal whose data key could not be opened, as with an older key ring. Their entries are kept
         /// until the key arrives (`noteKey`), and other volumes are served meanwhile.
         var locked: Set<VolumeID> = []
@@ -76,6 +78,11 @@ extension StorageHost {
 
         /// Whether messages reach the node.
         func hears(_ node: NodeID) -> Bool { isReady(node) && !isolated.contains(node) && deviceFailure == nil }
+
+        /// The segment, unless its layers are about to be replaced by a peer's.
+        func settledSegment(_ id: SegmentID) -> HostedSegment? {
+            isReady(id.node) ? segments[id].flatMap { $0.keepsItsLayers ? $0 : nil } : nil
+        }
 
         /// Whether the node's segments are in memory and fully replayed.
         func isReady(_ node: NodeID) -> Bool { !isOut(node) && !starting.contains(node) }

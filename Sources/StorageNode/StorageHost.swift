@@ -37,8 +37,6 @@ package final class StorageHost: Sendable {
     /// Held while journal files are recycled. Maps each absentee to the files that its entries were last copied to; it
     /// needs no earlier ones.
     let recycling = Mutex<[Absentee: ClosedRange<UInt64>]>([:])
-    /// Held during each merge step, so that other threads can wait for the step to end.
-    let mergeStep = Mutex<Void>(())
     /// As on disk. Held while it is written, and taken before the state lock.
     let lineageFile = Mutex(LineageFile())
     let isWitnessed = Latch()
@@ -46,6 +44,7 @@ package final class StorageHost: Sendable {
     let layering = EventCount()
     let layered = EventCount()
     let merging = EventCount()
+    let mergeStepEnded = EventCount()
     let stopped = Latch()
     /// How many threads work in the background.
     let working = Atomic<Int>(0)

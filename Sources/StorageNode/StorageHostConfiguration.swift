@@ -59,6 +59,8 @@ package struct StorageHostConfiguration: Sendable {
     package var tailBytesMax = 64 << 20
     /// Delta layers of a segment beyond which a new one waits for merging.
     package var deltasMax = 192
+    /// The longest such wait, for each delta too many.
+    package var delayMillisecondsPerDelta = 20
     /// Everything on disk is authenticated once in this time, unless it is more than a TiB.
     package var scrubSeconds = 6 * 3600
     /// History older than this many log bytes is merged away, unless a mount reads there.

@@ -118,13 +118,7 @@ extension StorageHost {
         state.withLock { state in state.unlayered.reduce(0) { sum, key in sum + (state.tails[key]?.bytes ?? 0) } }
     }
 
-    /// The segment, unless its layers are about to be replaced by a peer's.
-    func settledSegment(_ id: SegmentID) -> HostedSegment? {
-        state.withLock { state in
-            guard state.isReady(id.node) else { return nil }
-            return state.segments[id].flatMap { $0.keepsItsLayers ? $0 : nil }
-        }
-    }
+    func settledSegment(_ id: SegmentID) -> HostedSegment? { state.withLock { $0.settledSegment(id) } }
 
     /// Cuts the group's next layer on each node. Returns false if none advanced.
     ///

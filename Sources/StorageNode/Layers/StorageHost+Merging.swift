@@ -61,33 +61,51 @@ extension StorageHost {
     }
 
     /// Called before a layer is cut. Under sustained load merging may fall behind, and reads must search all layers.
-    /// The group then gets priority, each new layer waits for a merge step, and commits wait for the layer.
+    /// The group then gets priority, each new layer waits for a merge step, and commits wait for the layer. A step can
+    /// take minutes, so the wait has a limit, which grows with the number of layers.
     func awaitMerging(of key: GroupKey) {
-        let isBehind = nodes.contains { node in
-            let segment = settledSegment(key.segment(on: node))
-            return segment.map { $0.layers.statistics.deltas > configuration.deltasMax } ?? false
+        let excesses = nodes.compactMap { deltas(of: key.segment(on: $0)) }.map { $0 - configuration.deltasMax }
+        guard excesses.contains(where: { $0 > 0 }) else { return }
+        let seen = mergeStepEnded.value
+        let isMerging = state.withLock { state in
+            state.overgrown = key
+            return !state.inMergeStep.isEmpty
         }
-        guard isBehind else { return }
-        state.withLock { $0.overgrown = key }
-        mergeStep.withLock { _ in }
+        // A node that has just caught up has far more layers than the others. It is merged first, but delays no commit.
+        guard isMerging, let excess = excesses.min(), excess > 0 else { return }
+        mergeStepEnded.wait(seen: seen, milliseconds: Int32(clamping: excess * configuration.delayMillisecondsPerDelta))
+    }
+
+    /// Nil if the segment is not in service.
+    private func deltas(of id: SegmentID) -> Int? { settledSegment(id)?.layers.statistics.deltas }
+
+    /// Waits until no merge step uses a segment that has been taken out of service. Later steps skip it.
+    func awaitMergeStep(of id: SegmentID) {
+        let seen = mergeStepEnded.value
+        guard state.withLock({ $0.inMergeStep.contains(id) }) else { return }
+        while mergeStepEnded.value == seen { mergeStepEnded.wait(seen: seen, milliseconds: 1000) }
     }
 
     /// Merges each segment's layers as long as needed, together with those of peers that hold the same layers.
     private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Merged {
         let cramped = state.withLock { $0.cramped }
         let all = nodes.map { key.segment(on: $0) }.filter { !cramped.contains($0) }
-        var ids = all[...]
+        var (ids, idle) = (all, [SegmentID]())
         var merged = Merged.all
-        while let id = ids.first, !isStopping {
+        // The most deltas first. Under load no segment is ever done, and one whose layers differ would get no turn.
+        while let id = ids.max(by: { deltas(of: $0) ?? 0 < deltas(of: $1) ?? 0 }), !isStopping {
             let isBusy = isBusy(&pace)
             // Including those that are done: a step may have become due since, and would set them apart for good.
             let peers = all.filter { $0 != id }
-            let work = mergeStep.withLock { _ in merge(id, with: peers, isWriterBusy: isBusy) }
+            let work = merge(id, with: peers, isWriterBusy: isBusy)
             if work?.hasMore == true {
                 if state.withLock({ $0.overgrown ?? key }) != key { return .untilInterrupted }
+                // They may have gained layers during the step.
+                ids += exchange(&idle, with: [])
             } else {
                 if work != nil, isBusy { merged = .whileBusy }
-                ids.removeFirst()
+                if work != nil { idle.append(id) }
+                ids.removeAll { $0 == id }
             }
         }
         return merged
@@ -103,16 +121,25 @@ extension StorageHost {
         return fits(configuration.tailBytesMax) || fits(bytesHeld)
     }
 
-    /// One merge step. Runs under `mergeStep`, so that it never uses a segment that was taken out of service before the
-    /// previous step ended.
+    /// One merge step, for a segment and those of its peers that are in service.
     /// - Returns: nil if the segment is not in service, or its layers cannot be merged
     private func merge(_ id: SegmentID, with peers: [SegmentID], isWriterBusy: Bool) -> CompactionWork? {
-        guard let layers = settledSegment(id)?.layers else { return nil }
+        let segments = state.withLock { state in
+            let segments = ([id] + peers).compactMap { state.settledSegment($0) }
+            state.inMergeStep = segments.map(\.id)
+            return segments
+        }
+        defer {
+            state.withLock { $0.inMergeStep = [] }
+            mergeStepEnded.signal()
+        }
+        guard let first = segments.first, first.id == id else { return nil }
+        let layers = first.layers
         do {
             // The pins are the volume's, whichever node was asked for them.
             return try layers.compact(
                 horizon: readPoints(of: id).horizon, pins: self.readPoints(of: id).pins, isWriterBusy: isWriterBusy,
-                with: peers.compactMap { settledSegment($0)?.layers }, mayUse: leavesRoomForCuts)
+                with: segments.dropFirst().map(\.layers), mayUse: leavesRoomForCuts)
         } catch  where StorageFailure(error)?.isFull == true {
             // A merge needs far more room than a cut, so the node can still take writes.
             logger.warning("no room to merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])

@@ -70,8 +70,7 @@ extension StorageHost {
             let missed = max(exchange(&segment.passedOver, with: .zero), segment.machine.lastHoleEnd ?? .zero)
             return (missed, state.unrepaired.contains(id) || segment.lacksLayers)
         }
-        // Wait for the current merge step, which may include this segment. Later steps skip it.
-        mergeStep.withLock { _ in }
+        awaitMergeStep(of: id)
         // The parts before the hole would pin the journal for the whole copy. A failure here is no reason not to copy.
         while !isRepair, let draft = try? draftLayer(segment), (try? cutLayer(segment, draft)) == true {}
         let own = state.withLock { _ in segment.machine.floor }

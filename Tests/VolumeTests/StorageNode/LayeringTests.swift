@@ -27,6 +27,15 @@ private typealias F = HostFixture
         }
     }
 
+    /// Each signal of `steps` lets merging write one layer.
+    private static func stepwise(_ isMerging: Latch, _ steps: DispatchSemaphore) -> LayerStore.StepHook {
+        { step in
+            guard step == .layerCreated, F.isOnThread("merge") else { return }
+            isMerging.open()
+            _ = steps.wait(timeout: .now() + 60)
+        }
+    }
+
     /// Enough to trigger a merge.
     private static let parts = 30
 
@@ -97,7 +106,7 @@ private typealias F = HostFixture
     @Test func `cutting pauses at the delta limit while a merge is in progress`() throws {
         let hold = Hold()
         let most = Self.parts + 5
-        try F.run(deltasMax: most, onLayerStep: hold.onStep) { fixture in
+        try F.run(deltasMax: most, delayMillisecondsPerDelta: 60_000, onLayerStep: hold.onStep) { fixture in
             defer { hold.mayGoOn.open() }
             fixture.install([F.a1], on: F.a1)
             let first = try fixture.append(Self.parts, after: .zero, to: [F.a1])
@@ -112,17 +121,26 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `cutting does not wait for the end of a long merge`() throws {
+        let hold = Hold()
+        try F.run(deltasMax: Self.parts, onLayerStep: hold.onStep) { fixture in
+            defer { hold.mayGoOn.open() }
+            fixture.install([F.a1], on: F.a1)
+            let first = try fixture.append(Self.parts, after: .zero, to: [F.a1])
+            try #require(hold.isMerging.wait(.seconds(30)))
+            let end = try fixture.append(5, after: first, to: [F.a1])
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+            #expect(fixture.segment(of: F.a1)?.layers == Self.parts + 5)
+        }
+    }
+
     /// merge:  | group 1 ............................... | group 2 | 1 again
     /// layers:      | many of group 1 | too many of 2: waits |
     @Test func `a group with too many layers is merged before the others are done`() throws {
         let (isMerging, steps) = (Latch(), DispatchSemaphore(value: 0))
-        @Sendable func count(_ step: StoreStep) {
-            guard step == .layerCreated, F.isOnThread("merge") else { return }
-            isMerging.open()
-            _ = steps.wait(timeout: .now() + 60)
-        }
         let most = 100
-        try F.run(deltasMax: most, onLayerStep: count) { first in
+        try F.run(deltasMax: most, delayMillisecondsPerDelta: 60_000, onLayerStep: Self.stepwise(isMerging, steps)) {
+            first in
             defer { for _ in 0..<most { steps.signal() } }
             let second = first.about(group: 2)
             for fixture in [first, second] { fixture.install([F.a1], on: F.a1) }
@@ -134,6 +152,25 @@ private typealias F = HostFixture
             // The first group alone needs seven merge steps.
             for _ in 0..<3 { steps.signal() }
             try second.wait { second.segment(of: F.a1)?.layers ?? most < most }
+        }
+    }
+
+    /// merge:  | a1 ............................ | a2 ... | a1 again
+    /// layers:     | many on a1 | even more on a2 |
+    @Test func `the node with the most layers is merged first, and delays no cuts`() throws {
+        let (isMerging, steps) = (Latch(), DispatchSemaphore(value: 0))
+        let most = 100
+        try F.run(deltasMax: most, delayMillisecondsPerDelta: 60_000, onLayerStep: Self.stepwise(isMerging, steps)) {
+            fixture in
+            defer { for _ in 0..<2 * most { steps.signal() } }
+            for node in F.both { fixture.install([node], on: node) }
+            let end = try fixture.append(most, after: .zero, to: [F.a1])
+            try #require(isMerging.wait(.seconds(30)))
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+            _ = try fixture.append(most + 20, after: .zero, to: [F.a2])
+            try fixture.wait { fixture.segment(of: F.a2)?.layers == most + 20 }
+            for _ in 0..<3 { steps.signal() }
+            try fixture.wait { fixture.segment(of: F.a2)?.layers ?? most < most }
         }
     }
 

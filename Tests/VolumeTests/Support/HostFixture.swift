@@ -30,8 +30,9 @@ struct HostFixture {
     var group = GroupID(1)
 
     static func run(
-        layerBytes: Int = 1, tailBytesMax: Int? = nil, deltasMax: Int? = nil, journalFilesMax: Int? = nil,
-        onLayerStep: LayerStore.StepHook? = nil, port: Int = 0, logger: Logger = Logger(label: "test"),
+        layerBytes: Int = 1, tailBytesMax: Int? = nil, deltasMax: Int? = nil, delayMillisecondsPerDelta: Int? = nil,
+        journalFilesMax: Int? = nil, onLayerStep: LayerStore.StepHook? = nil, port: Int = 0,
+        logger: Logger = Logger(label: "test"),
         _ body: (HostFixture) throws -> Void
     ) throws {
         let directory = FileManager.default.temporaryDirectory.path + "/fixture-\(UUID().uuidString)"
@@ -44,6 +45,7 @@ struct HostFixture {
         configuration.layerBytes = layerBytes
         if let tailBytesMax { configuration.tailBytesMax = tailBytesMax }
         if let deltasMax { configuration.deltasMax = deltasMax }
+        if let delayMillisecondsPerDelta { configuration.delayMillisecondsPerDelta = delayMillisecondsPerDelta }
         if let journalFilesMax { configuration.journalFilesMax = journalFilesMax }
         configuration.onLayerStep = onLayerStep
         let host = try StorageHost(configuration, keys: FixedVolumeKey(key), logger: logger)
