@@ -12,9 +12,12 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are ser
     private static let messageBytesMax = 16 << 20
     /// A description of columns is far shorter.
     private static let catalogBytesMax = 4 << 20
-    /// The output formats that result parsing relies on. They override the user's defaults.
-    private static let formats =
-        "SET client_encoding = 'UTF8'; SET DateStyle = 'ISO'; SET bytea_output = 'hex'; SET extra_float_digits = 1"
+    /// The output formats that result parsing relies on. They override the user's defaults. Timestamps are returned in
+    /// UTC without an offset, so parameters must be read in UTC too.
+    private static let formats = """
+        SET client_encoding = 'UTF8'; SET DateStyle = 'ISO'; SET bytea_output = 'hex'; SET extra_float_digits = 1;
+        SET TimeZone = 'UTC'
+        """
     /// The command tags of statements that change rows.
     private static let changes = ["INSERT", "UPDATE", "DELETE", "MERGE"]
 

@@ -232,6 +232,25 @@ def test_postgres_does_not_commit_a_failed_transaction(postgres_data):
     assert told["transactionStatus"] == "Rollback Complete"
 
 
+def test_the_client_does_not_repeat_a_write_whose_connection_was_lost(postgres_data):
+    postgres_data.run("CREATE TABLE once (id INT)")
+    said = postgres_data.refused(
+        "DatabaseErrorException",
+        "DO $$ BEGIN INSERT INTO once VALUES (1); COMMIT; PERFORM pg_terminate_backend(pg_backend_pid()); END $$")
+    assert "may have taken effect" in said
+    assert postgres_data.rows("SELECT count(*) FROM once") == [[1]]
+    postgres_data.run("DROP TABLE once")
+
+
+def test_a_timestamp_round_trips_whatever_the_time_zone(postgres_data):
+    moment = "2026-01-01 12:00:00"
+    postgres_data.run("ALTER ROLE CURRENT_USER SET timezone = 'Asia/Tokyo'")
+    try:
+        assert postgres_data.rows("SELECT CAST(:t AS timestamptz)", {"t": (moment, "TIMESTAMP")}) == [[moment]]
+    finally:
+        postgres_data.run("ALTER ROLE CURRENT_USER RESET timezone")
+
+
 def test_maria_does_not_commit_the_rest_of_a_deadlocked_transaction(maria_data):
     client, names = maria_data.client, maria_data.names
     maria_data.run("CREATE TABLE locked (id INT PRIMARY KEY, n INT)")

@@ -123,11 +123,13 @@ import Testing
         let session = Session()
         let sessions = DataAPISessions()
         let id = try await sessions.begin(for: Self.owner) { session }
-        for failure in [SQLFailure.refused("no"), SQLFailure.disconnected("gone")] {
-            await #expect(throws: failure) {
-                try await sessions.run(in: id, of: Self.owner) { _ in throw failure }
-            }
+        await #expect(throws: SQLFailure.refused("no")) {
+            try await sessions.run(in: id, of: Self.owner) { _ in throw SQLFailure.refused("no") }
         }
+        let loss = await #expect(throws: AWSError.self) {
+            try await sessions.run(in: id, of: Self.owner) { _ in throw SQLFailure.disconnected("gone") }
+        }
+        #expect(loss?.status == 400, "clients must not retry")
         #expect(await session.nextEvent == "closed")
         #expect(await refusal(sessions, id) == "TransactionNotFoundException")
     }

@@ -119,6 +119,12 @@ package final class DataAPISessions: Sendable {
                 let answer = try await Blocking.run(body)
                 feed.yield(answer)
                 feed.finish()
+            } catch SQLFailure.disconnected(let reason) {
+                // Not `DatabaseUnavailableException`: clients repeat a call after that, and would write twice.
+                let message =
+                    "The connection to the writer was lost: \(reason). A commit, or a statement outside a transaction, "
+                    + "may have taken effect: check before you retry. Any open transaction has ended."
+                feed.finish(throwing: Self.fault("DatabaseErrorException", message))
             } catch {
                 feed.finish(throwing: error)
             }
