@@ -89,11 +89,15 @@ import Testing
                 state.clusters["c"]?.status == .available
                     && state.instances.values.allSatisfy { $0.status == .available }
             }
-            // Each step uses a new scaler, as after a crash.
-            try await ReaderScaler(rds: fixture.service, metrics: metrics, logger: ServiceFixture.logger)
-                .step("c", now: Timestamp(seconds: (Self.start + minute) * 60 + 1))
+            try await step(at: minute)
         } while activities.contains { $0.ended == nil }
         return fixture.keeper.state.instances.count - 1
+    }
+
+    /// Each step uses a new scaler, as after a crash.
+    private func step(at minute: Int64) async throws {
+        try await ReaderScaler(rds: fixture.service, metrics: metrics, logger: ServiceFixture.logger)
+            .step("c", now: Timestamp(seconds: (Self.start + minute) * 60 + 1))
     }
 
     @Test func `a clock that is set back does not prolong the cooldown`() async throws {
@@ -108,6 +112,29 @@ import Testing
         #expect(try await readers(at: 10, connections: 1, alarm: "Low") == 1)
         #expect(activities.map(\.readers) == [1, 3, 1])
         #expect(fixture.keeper.state.instances["w"] != nil)
+    }
+
+    @Test(arguments: [false, true])
+    func `no reader is removed while another is in a lost zone`(isUnderWay: Bool) async throws {
+        #expect(try await readers(at: 5, connections: 15, alarm: "High") == 2)
+        let oldest = try #require(fixture.keeper.state.instances.keys.sorted().first)
+        try await fixture.keeper.update { state in
+            state.instances[oldest]?.isZoneDown = true
+            state.scalableTargets["c"]?.readers = 1...1
+            state.scalableTargets["c"]?.activities[0].readers = 1
+            if isUnderWay { state.scalableTargets["c"]?.activities[0].ended = nil }
+        }
+        for minute: Int64 in [20, 30, 40] { try await step(at: minute) }
+        #expect(fixture.keeper.state.instances.values.map(\.status) == [.available, .available, .available])
+        #expect(activities.map(\.failure) == [isUnderWay ? "The zone of \(oldest) is down." : nil, nil])
+    }
+
+    @Test func `a tag does not make a reader removable`() async throws {
+        let tag: AWSValue = ["Key": "application-autoscaling:resourceId", "Value": "cluster:c"]
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("r", "c").with(["Tags": [tag]]))
+        try await fixture.keeper.update { $0.scalableTargets["c"]?.readers = 0...0 }
+        #expect(try await readers(at: 20) == 1)
+        #expect(fixture.keeper.state.instances.keys.sorted() == ["r", "w"])
     }
 
     @Test func `a scaling activity fails when MaxCapacity drops below its target`() async throws {

@@ -60,6 +60,10 @@ package struct ReaderScaler: Sendable {
             if readers.count < activity.readers, activity.readers > target.readers.upperBound {
                 return try await end(activity, of: id, failure: "MaxCapacity has been lowered.", now: now)
             }
+            if readers.count > activity.readers, !readers.allSatisfy(\.isUsable) {
+                guard let lost = readers.first(where: { $0.isZoneDown == true }) else { return }
+                return try await end(activity, of: id, failure: "The zone of \(lost.id) is down.", now: now)
+            }
             do {
                 guard try await !approach(activity.readers, from: readers, like: writer, cluster), isSettled else {
                     return
@@ -78,8 +82,9 @@ package struct ReaderScaler: Sendable {
         guard isSettled, last?.failure == nil || restSeconds >= Self.retrySeconds else { return }
         var demands: [TargetTracking.Demand] = []
         for policy in target.policies { demands.append(try await demand(of: policy, target, restSeconds, now: now)) }
-        let tracking = TargetTracking(
-            readers: readers.count, removable: readers.count(where: \.isAutoScaled), allowed: target.readers)
+        // A reader in a lost zone takes none of the load, so the one that would be removed may be the last that does.
+        let removable = readers.allSatisfy(\.isUsable) ? readers.count(where: \.isAutoScaled) : 0
+        let tracking = TargetTracking(readers: readers.count, removable: removable, allowed: target.readers)
         guard let change = tracking.change(for: demands) else { return }
         let activity = Target.Activity(
             id: UUID().uuidString.lowercased(), readers: change.readers, cause: change.cause, began: now)
@@ -120,7 +125,7 @@ package struct ReaderScaler: Sendable {
             _ = try await rds.perform(
                 "CreateDBInstance",
                 [
-                    "DBInstanceIdentifier": .string("application-autoscaling-\(UUID().uuidString.lowercased())"),
+                    "DBInstanceIdentifier": .string(Target.readerPrefix + UUID().uuidString.lowercased()),
                     "DBClusterIdentifier": .string(cluster.id), "Engine": .string(cluster.engine.awsName),
                     "DBInstanceClass": .string(writer.instanceClass),
                     "DBParameterGroupName": .string(writer.parameterGroup), "PromotionTier": 15,

@@ -7,6 +7,8 @@ package struct ScalableTargetRecord: StateRecord {
     package static let kind = "scalableTarget"
     /// Marks the readers that auto scaling created. It removes no others.
     static let tagKey = "application-autoscaling:resourceId"
+    /// How the names of those readers begin.
+    static let readerPrefix = "application-autoscaling-"
 
     /// Keeps a metric's average across the readers near a target value.
     package struct Policy: Codable, Equatable, Sendable {
@@ -98,7 +100,10 @@ extension Account {
 }
 
 extension InstanceRecord {
-    var isAutoScaled: Bool { tags.contains { $0.key == ScalableTargetRecord.tagKey } }
+    /// The tag alone is not enough, or the permission to tag an instance would suffice to have it deleted.
+    var isAutoScaled: Bool {
+        id.hasPrefix(ScalableTargetRecord.readerPrefix) && tags.contains { $0.key == ScalableTargetRecord.tagKey }
+    }
 }
 
 extension DesiredState {
