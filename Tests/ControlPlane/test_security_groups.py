@@ -107,7 +107,7 @@ def test_rules_hold_without_a_control_plane(api, guarded):
 
 
 @pytest.mark.long
-def test_a_clone_made_without_a_control_plane_has_the_rules_of_its_source(api, guarded):
+def test_a_clone_made_without_a_control_plane_keeps_the_rules_of_its_source(api, ec2, guarded):
     def allowed(name):
         return next(cluster.get("allowed") for cluster in api.region.status()["clusters"] if cluster["id"] == name)
     name = api.name()
@@ -115,9 +115,16 @@ def test_a_clone_made_without_a_control_plane_has_the_rules_of_its_source(api, g
         api.region.command("clone", name, "--cluster", guarded)
         assert allowed(name) == allowed(guarded) == [f"{FRIEND}/32"]
     api.wait_answers()
-    until("the default group applies", lambda: allowed(name) != allowed(guarded), 30)
+    until("the API knows the clone", lambda: name in (
+        cluster["DBClusterIdentifier"] for cluster in api.rds.describe_db_clusters()["DBClusters"]), 30)
     api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+    adopted, = (group["VpcSecurityGroupId"] for group in api.cluster(name)["VpcSecurityGroups"])
+    assert ec2.describe_security_groups(GroupIds=[adopted])["SecurityGroups"][0]["GroupName"] != "default"
+    assert allowed(name) == [f"{FRIEND}/32"]
+    ec2.revoke_security_group_ingress(GroupId=adopted, IpPermissions=rule(FRIEND))
+    until("the clone follows its group", lambda: allowed(name) == [], 30)
     api.delete(name)
+    ec2.delete_security_group(GroupId=adopted)
 
 
 def test_groups_do_not_apply_to_the_region_itself(api, group, guarded):

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import NetworkModel
 
 /// Clusters that the data plane has, and that the API does not know or mistakes for others.
 extension Reconciler {
@@ -22,7 +23,9 @@ extension Reconciler {
                 // Renamed resources may have these names in the API.
                 guard state.clusters[records.0.id] == nil, records.1.allSatisfy({ state.instances[$0.id] == nil })
                 else { return }
-                state.clusters[records.0.id] = records.0
+                var cluster = records.0
+                cluster.securityGroups = [state.securityGroup(adopting: found)]
+                state.clusters[cluster.id] = cluster
                 for instance in records.1 { state.instances[instance.id] = instance }
             }
         }
@@ -40,6 +43,28 @@ extension Reconciler {
         cluster.status = .available
         cluster.isDatabaseMade = true
         return (cluster, found.instanceIDs.map { InstanceRecord(adopting: $0, found, cluster, offer, account) })
+    }
+}
+
+extension DesiredState {
+    /// Returns a group that keeps a cluster's clients as they are, and creates it if needed. A cluster that was open to
+    /// all gets the default group.
+    fileprivate mutating func securityGroup(adopting found: ObservedCluster) -> String {
+        typealias Group = SecurityGroupRecord
+        guard let allowed = found.allowed else { return Group.defaultID }
+        let prefix = "adopted-"
+        let known = allSecurityGroups.filter { $0.id == Group.defaultID || $0.name == prefix + $0.id }
+        if let same = known.first(where: { allowedClients(of: [$0.id], at: found.port) == allowed }) { return same.id }
+        let inbound = allowed.map {
+            Group.Traffic(
+                isEgress: false, ipProtocol: "tcp", fromPort: found.port, toPort: found.port, peer: .addresses($0))
+        }
+        let id = EC2Resource.group.newID()
+        securityGroups[id] = Group(
+            id: id, vpc: VPCRecord.defaultID, name: prefix + id,
+            description: "for clusters that the API has adopted",
+            rules: (inbound + [.all(isEgress: true)]).map { .make($0) }, tags: [])
+        return id
     }
 }
 
