@@ -108,6 +108,21 @@ def test_the_policy_restricts_everyone_and_grants_nothing(api, endpoint, user):
     assert first.describe_db_clusters(DBClusterIdentifier="demo")["DBClusters"]
 
 
+def test_the_policy_applies_to_calls_that_need_no_permission(endpoint):
+    made = endpoint.ec2.create_vpc_endpoint(
+        VpcId=endpoint.vpc, ServiceName="com.amazonaws.us-east-1.sts", VpcEndpointType="Interface",
+        PolicyDocument=policy(statement("Allow", "sts:GetCallerIdentity")))["VpcEndpoint"]
+    ids = [made["VpcEndpointId"]]
+    try:
+        until("the endpoint is listening", lambda: endpoint.ec2.describe_vpc_endpoints(
+            VpcEndpointIds=ids)["VpcEndpoints"][0]["State"] == "available", 30)
+        sts = endpoint.api.client("sts", ONCE, endpoint_url=f"http://{made['DnsEntries'][0]['DnsName']}")
+        assert sts.get_caller_identity()["Arn"]
+        assert "no VPC endpoint policy allows" in refusal(sts.get_session_token)
+    finally:
+        endpoint.ec2.delete_vpc_endpoints(VpcEndpointIds=ids)
+
+
 def test_the_policy_can_name_principals(endpoint, user):
     named, other = user(statement("Allow", "rds:*")), user(statement("Allow", "rds:*"))
     arn = named.client("sts").get_caller_identity()["Arn"]

@@ -5,7 +5,8 @@ internal import AWSProtocol
 /// Authorizes a call. Evaluates the action on each resource involved against the caller's policies, the resource's
 /// policy and the policy of the VPC endpoint that the call came through.
 struct Authorization: Sendable {
-    /// Any key may look up its own identity and request a temporary key with the same permissions.
+    /// Any key may look up its own identity and request a temporary key with the same permissions, if the VPC
+    /// endpoint allows it.
     private static let free = ["sts:GetCallerIdentity", "sts:GetSessionToken"]
     /// Maps request parameters to the condition keys that take their values.
     private static let parameters = [
@@ -43,9 +44,9 @@ struct Authorization: Sendable {
         }
         // The first key bypasses resource policies other than a role's, so no key or topic policy can lock everyone
         // out.
-        let isLimited = !principal.isUnlimited || call == STSService.assumption
+        let isLimited = (!principal.isUnlimited || call == STSService.assumption) && !Self.free.contains(call)
         let way = origin.endpoint.map { ResourcePolicy(of: .endpoint, $0.policy) }
-        guard isLimited || way != nil, !Self.free.contains(call) else { return }
+        guard isLimited || way != nil else { return }
         var context = context(of: principal, input, to: model, from: origin)
         context["aws:securetransport"] = ["\(isSecure)"]
         var resources = try await service.resources(of: operation, input, by: signer)
