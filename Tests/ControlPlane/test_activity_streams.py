@@ -6,7 +6,9 @@ import base64
 import contextlib
 import json
 import os
+import signal
 import sqlite3
+import time
 import zlib
 
 import aws_encryption_sdk
@@ -15,6 +17,7 @@ from aws_encryption_sdk.identifiers import CommitmentPolicy, EncryptionKeyType, 
 from aws_encryption_sdk.internal.crypto.wrapping_keys import WrappingKey
 from aws_encryption_sdk.key_providers.raw import RawMasterKeyProvider
 
+from conftest import running
 from harness.region import until
 from test_clusters import ask, connect
 from test_resources import refused
@@ -179,6 +182,30 @@ def test_a_draining_reader_is_streamed(api, postgres, key):
 
 
 @pytest.mark.long
+def test_an_instance_that_hangs_delays_no_other():
+    with running("--no-demo", layout="zones") as api:
+        name, key = api.create(DatabaseName="shop"), api.client("kms").create_key()["KeyMetadata"]["KeyId"]
+
+        def failures():
+            return (api.region.directory / "logs/control.log").read_text().count("cannot deliver database activity")
+        with streaming(api, name, key) as reader:
+            api.rds.create_db_instance(
+                DBInstanceIdentifier="hangs", DBClusterIdentifier=name, Engine="aurora-postgresql",
+                DBInstanceClass="db.r6g.large")
+            api.wait("db_instance_available", DBInstanceIdentifier="hangs")
+            pid, before = api.region.process("instance-hangs"), failures()
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                for turn in range(4):
+                    ask(api, name, f"SELECT 'turn {turn}'")
+                    reader.find(commandText=f"turn {turn}")
+                assert failures() - before < 3, "the writer's records waited for attempts to reach the reader"
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGCONT)
+
+
+@pytest.mark.long
 def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
     """The disabled key keeps them on the instance until its engine has stopped."""
     name, kms = f"{postgres}-deleted", api.client("kms")
@@ -237,6 +264,22 @@ def test_mariadb(api, maria, key):
         assert reader.find(commandText="nowhere")["exitCode"] == "1146"
         reader.find(commandText="DROP USER watched")
         assert not [event for event in reader.events if (event.get("dbUserName") or "").startswith("borealis")]
+        check_checkpoints(reader)
+
+
+def check_checkpoints(reader):
+    """A consumer resumes after its last record, even if that is on a machine that had the stream before."""
+    def first(kind, number=None):
+        shard, = reader.kinesis.list_shards(StreamName=reader.stream)["Shards"]
+        place = reader.kinesis.get_shard_iterator(
+            StreamName=reader.stream, ShardId=shard["ShardId"], ShardIteratorType=kind,
+            **({"StartingSequenceNumber": str(number)} if number else {}))["ShardIterator"]
+        records = reader.kinesis.get_records(ShardIterator=place)["Records"]
+        return int(records[0]["SequenceNumber"]) if records else None
+    oldest = first("TRIM_HORIZON")
+    assert first("AT_SEQUENCE_NUMBER", oldest) == first("AFTER_SEQUENCE_NUMBER", oldest - 1) == oldest
+    assert first("AFTER_SEQUENCE_NUMBER", oldest) != oldest
+    first("AFTER_SEQUENCE_NUMBER", int(time.time() * 1000) * 1000)  # is not refused
 
 
 def test_invalid_requests_are_refused(api, postgres, key):

@@ -107,7 +107,7 @@ import Testing
         }
     }
 
-    @Test func `a record's sequence number is its position in the stream`() throws {
+    @Test func `records are read in order by sequence number, until they are trimmed`() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/streams-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -163,5 +163,17 @@ import Testing
         #expect(try store.range(of: "s") == kept.upperBound..<kept.upperBound)
         store.keep([])
         #expect(try store.range(of: "s") == 0..<0)
+    }
+
+    @Test func `a consumer misses nothing when a stream returns to a machine`() throws {
+        let directory = FileManager.default.temporaryDirectory.path + "/streams-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        // This machine last wrote in 2023. The consumer's position is from another, a minute ago.
+        try FileManager.default.createDirectory(atPath: "\(directory)/s", withIntermediateDirectories: true)
+        try Data("1700000000000 db-I old\n".utf8).write(to: URL(fileURLWithPath: "\(directory)/s/1700000000000000"))
+        let position = Int(Date().timeIntervalSince1970 - 60) * 1_000_000
+        let store = StreamStore(directory: directory, logger: Logger(label: "test"))
+        try store.append([(key: "db-I", data: Data("new".utf8))], to: "s")
+        #expect(try store.read("s", from: position, count: 9).records.map(\.data) == [Data("new".utf8)])
     }
 }

@@ -21,7 +21,7 @@ actor ActivityDelivery {
     private let store: StreamStore
     private let account: Account
     private let logger: Logger
-    /// Keyed by cluster.
+    /// Keyed by instance, so that one that is busy or unreachable delays no other.
     private var receivers = Receivers()
 
     init(keeper: StateKeeper, plane: any DataPlane, store: StreamStore, account: Account, logger: Logger) {
@@ -48,9 +48,11 @@ actor ActivityDelivery {
                 let kept = clusters.filter { [nil, $0.activity?.created].contains(created[$0.streamName]) }
                 store.keep(Set(kept.map(\.streamName)))
                 created = clusters.reduce(into: [:]) { $0[$1.streamName] = $1.activity?.created }
-                for cluster in clusters where receivers.isFree(cluster.id) {
-                    receivers.begin(cluster.id)
-                    group.addTask { await self.deliver(cluster) }
+                for cluster in clusters {
+                    for instance in sources(of: cluster) where receivers.isFree(instance.resourceID) {
+                        receivers.begin(instance.resourceID)
+                        group.addTask { await self.serve(instance, of: cluster) }
+                    }
                 }
                 if clusters.isEmpty {
                     await keeper.awaitChange(since: seen, for: Self.idleInterval)
@@ -61,21 +63,24 @@ actor ActivityDelivery {
         }
     }
 
-    private func deliver(_ cluster: ClusterRecord) async {
-        var isTaken = true
-        // A deletion waits for this, even that of an instance whose start with the stream was never recorded.
-        for instance in keeper.state.members(of: cluster.id)
-        where instance.status == .deleting || instance.activity != nil && instance.status != .stopped {
-            do { try await deliver(instance, of: cluster) } catch {
-                // An instance that is being deleted may be stopping, or already gone.
-                guard instance.status != .deleting else { continue }
-                isTaken = false
-                logger.info(
-                    "cannot deliver database activity; will retry",
-                    metadata: ["instance": "\(instance.id)", "error": "\(error)"])
-            }
+    /// A deletion waits for its delivery, even that of an instance whose start with the stream was never recorded.
+    private func sources(of cluster: ClusterRecord) -> [InstanceRecord] {
+        keeper.state.members(of: cluster.id).filter {
+            $0.status == .deleting || $0.activity != nil && $0.status != .stopped
         }
-        receivers.end(cluster.id, isTaken: isTaken)
+    }
+
+    private func serve(_ instance: InstanceRecord, of cluster: ClusterRecord) async {
+        var isTaken = true
+        defer { receivers.end(instance.resourceID, isTaken: isTaken) }
+        do { try await deliver(instance, of: cluster) } catch {
+            // An instance that is being deleted may be stopping, or already gone.
+            guard instance.status != .deleting else { return }
+            isTaken = false
+            logger.info(
+                "cannot deliver database activity; will retry",
+                metadata: ["instance": "\(instance.id)", "error": "\(error)"])
+        }
     }
 
     private func deliver(_ instance: InstanceRecord, of cluster: ClusterRecord) async throws {
@@ -114,7 +119,8 @@ actor ActivityDelivery {
     private func note(_ obstacle: String?, of cluster: ClusterRecord) async throws {
         guard keeper.state.clusters[cluster.id]?.activity?.obstacle != obstacle else { return }
         try await keeper.update { state in
-            guard state.clusters[cluster.id]?.activity != nil else { return }
+            // The delivery from another instance may have been faster.
+            guard let stream = state.clusters[cluster.id]?.activity, stream.obstacle != obstacle else { return }
             state.clusters[cluster.id]?.activity?.obstacle = obstacle
             state.note(obstacle.map { .activityWaits($0) } ?? .activityStarted, cluster: cluster, account: account)
         }

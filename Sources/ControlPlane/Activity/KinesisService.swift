@@ -156,14 +156,15 @@ struct KinesisService: AWSService {
             }
             number = try await Blocking.run { try store.number(at: moment.date, in: name) }
         case "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER":
-            guard let given = input.string("StartingSequenceNumber").flatMap({ Int($0) }), given <= range.upperBound
-            else {
+            // The number may be from a machine that had the stream before.
+            let highest = max(range.upperBound, StreamStore.numberNow)
+            guard let given = input.string("StartingSequenceNumber").flatMap({ Int($0) }), given <= highest else {
                 throw fault("InvalidArgumentException", "StartingSequenceNumber is not valid for this stream.")
             }
-            // A record that has already been trimmed need not be skipped.
-            let isAfter =
-                input.string("ShardIteratorType") == "AFTER_SEQUENCE_NUMBER" && given >= range.lowerBound
-            number = isAfter ? try await Blocking.run { try store.read(name, from: given, count: 1).next } : given
+            let page = try await Blocking.run { try store.read(name, from: given, count: 1) }
+            // A record that has been trimmed, or is on another machine, need not be skipped.
+            let isAfter = input.string("ShardIteratorType") == "AFTER_SEQUENCE_NUMBER"
+            number = isAfter && page.records.first?.number == given ? page.next : given
         default: throw fault("InvalidArgumentException", "The ShardIteratorType is not valid.")
         }
         return ["ShardIterator": .string(try Iterator(stream: name, number: number).text(box))]

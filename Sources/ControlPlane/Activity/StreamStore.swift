@@ -10,9 +10,9 @@ internal import Synchronization
 /// Stores stream records as Kinesis does. Each stream has one shard, a directory that holds the last 24 hours.
 ///
 /// A record is one line: arrival time (milliseconds since 1970), partition key and data, which contains no newline. Its
-/// sequence number is its byte position in the stream, and a file is named after its first record's number. Numbering
-/// starts at the stream's creation time in microseconds since 1970, so a stream that replaces another has higher
-/// numbers.
+/// sequence number is its file's name plus its byte position there. A file's name is at least its creation time in
+/// microseconds since 1970. So numbers also grow if a stream replaces another, or has been on another machine
+/// meanwhile.
 package final class StreamStore: Sendable {
     package struct Record: Sendable, Equatable {
         package var number: Int
@@ -45,6 +45,9 @@ package final class StreamStore: Sendable {
     private static let pageBytesMax = 4 << 20
     private static let hour: Duration = .seconds(3600)
 
+    /// The lowest number of a file that is created now.
+    static var numberNow: Int { Int(Timestamp.now.milliseconds) * 1000 }
+
     private let directory: String
     private let fileBytesMax: Int
     private let bytesMax: Int?
@@ -70,7 +73,7 @@ package final class StreamStore: Sendable {
             if path != parts.last?.path || parts.last.map({ $0.bytes >= fileBytesMax }) ?? true
                 || current[stream].map({ $0.since.duration(to: .now) > Self.hour }) ?? true
             {
-                path = try begin(stream, after: parts.last)
+                path = try begin(stream, after: parts.last, atLeast: Self.numberNow)
                 current[stream] = path.map { ($0, .now) }
                 removeOldest()
             }
@@ -93,11 +96,11 @@ package final class StreamStore: Sendable {
     }
 
     /// Creates a stream's next file. After a crash, the previous file may end in a partial record.
-    private func begin(_ stream: String, after last: Part?) throws -> String {
+    private func begin(_ stream: String, after last: Part?, atLeast lowest: Int = 0) throws -> String {
         let folder = "\(directory)/\(stream)"
         try Directory.make(directory)
         try Directory.make(folder)
-        let start = last?.end ?? Int(Timestamp.now.milliseconds) * 1000
+        let start = max(last?.end ?? 0, lowest)
         let path = "\(folder)/\(start)"
         // An empty last file is reused.
         guard last?.path != path else { return path }
