@@ -11,6 +11,7 @@ from botocore.exceptions import ClientError
 
 from harness.region import until
 from test_clusters import connect
+from test_control_down import down
 from test_event_delivery import ACCOUNT, Receiver
 from test_protocol import send, signed
 from test_resources import refused
@@ -219,6 +220,20 @@ def test_samples_outlive_the_control_plane(api, watch):
     before = {point["Timestamp"] for point in datapoints(watch, "EngineUptime", of("demo-1"))}
     api.kill_control_plane()
     assert before <= {point["Timestamp"] for point in datapoints(watch, "EngineUptime", of("demo-1"))}
+
+
+@pytest.mark.long
+def test_an_alarm_keeps_its_state_when_the_samples_are_lost(api, watch, name):
+    """As after a takeover by another machine."""
+    put(watch, name, 0, "demo-1", EvaluationPeriods=2, TreatMissingData="notBreaching")
+    state(watch, name, "ALARM")
+    before = alarm(watch, name)["StateUpdatedTimestamp"]
+    with down(api):
+        for file in api.region.directory.glob("metrics.sqlite*"):
+            file.unlink()
+    api.wait_answers()
+    until("both periods have samples", lambda: len(datapoints(watch, "EngineUptime", of("demo-1"))) >= 2, SAMPLED)
+    assert alarm(watch, name)["StateUpdatedTimestamp"] == before
 
 
 @pytest.mark.parametrize("change, code", [

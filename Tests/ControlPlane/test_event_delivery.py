@@ -5,6 +5,7 @@ import base64
 import contextlib
 import http.server
 import json
+import pathlib
 import ssl
 import threading
 import urllib.request
@@ -206,6 +207,10 @@ def test_https(api, topic, subscription, group, tmp_path):
         assert "cannot read certificates" in typo.stderr
         api.region.command("topic", "set", topic, receiver.address, "--ca", authority.file)
         until("the message arrives", lambda: values(receiver) == ["5200"], 60)
+        # As on a machine that has taken over.
+        pathlib.Path(authority.file).unlink()
+        change(api, group, 5201)
+        until("the next message arrives", lambda: values(receiver) == ["5200", "5201"], 60)
 
 
 def log(api):

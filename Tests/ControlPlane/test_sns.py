@@ -10,6 +10,7 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 
+from conftest import ONCE
 from harness.region import kill, until
 from test_event_delivery import ACCOUNT, Receiver, change, group, receiver  # noqa: F401
 from test_policies import statement, user  # noqa: F401
@@ -196,6 +197,21 @@ def test_who_may_publish(sns, topic, user):
 def test_invalid_requests_are_refused(sns, topic, call, parameters, said):
     with pytest.raises(ClientError, match=said):
         getattr(sns, call)(**{name: value or topic for name, value in parameters.items()})
+
+
+def test_the_queue_is_limited_by_its_size_as_stored(api, topic):
+    """JSON needs six bytes for a control character."""
+    sns = api.client("sns", ONCE)
+    api.region.command("topic", "set", topic, "http://127.0.0.1:1/")
+    with pytest.raises(ClientError, match="queue of undelivered messages is full"):
+        for _ in range(12):
+            sns.publish(TopicArn=topic, Message="\x01" * 262_000)
+    api.region.command("topic", "remove", topic)
+
+    def is_accepted():
+        with contextlib.suppress(ClientError):
+            return sns.publish(TopicArn=topic, Message="again")
+    until("the queue has room", is_accepted, 60)
 
 
 def test_a_long_response_is_a_success(sns, topic, receiver):

@@ -25,6 +25,8 @@ package struct AlarmRule: Sendable {
         package var breaching = 0
         /// The indices of the counted datapoints, newest first; 0 is the newest period.
         package var counted: [Int] = []
+        /// Whether the treatment of missing data has decided.
+        package var isAssumed = false
     }
 
     /// How many periods are examined beyond `evaluationPeriods`.
@@ -73,6 +75,7 @@ package struct AlarmRule: Sendable {
         } else if absent == 0 {
             verdict.state = .ok
         } else {
+            verdict.isAssumed = true
             verdict.state = state(
                 breaching, absent, oldest: counted.last?.0, isAllBreaching: breaching == counted.count)
         }

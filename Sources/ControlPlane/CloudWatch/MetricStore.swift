@@ -140,6 +140,11 @@ package final class MetricStore: Sendable {
         }
     }
 
+    /// The minute since 1970 of the newest sample; nil if there is none.
+    func newestMinute() async throws -> Int64? {
+        try await database.read { db in try Int64.fetchOne(db, sql: "SELECT max(minute) FROM sample") }
+    }
+
     /// All metrics that have a sample at or after `minute`.
     package func metrics(since minute: Int64) async throws -> Set<MetricName> {
         let rows = try await database.read { db in

@@ -19,6 +19,8 @@ actor MetricWatch {
     private let logger: Logger
     private var meter = Meter()
     private var measured: ContinuousClock.Instant?
+    /// The minutes since 1970 without samples before this process began. A machine that takes over has no samples.
+    private var gap: Range<Int64> = 0..<0
     /// The last error that was logged.
     private var trouble: String?
 
@@ -36,6 +38,8 @@ actor MetricWatch {
 
     /// Runs until the task is cancelled.
     func run() async {
+        let (newest, first) = ((try? await store.newestMinute()) ?? 0, Timestamp.now.seconds / 60)
+        gap = min(newest + 1, first)..<first
         var last: Int64?
         while !Task.isCancelled {
             let (seen, minute) = (keeper.version, Timestamp.now.seconds / 60)
@@ -103,8 +107,9 @@ actor MetricWatch {
         for alarm in keeper.state.alarms.values.sorted(by: { $0.id < $1.id }) where all || alarm.isUnchecked == true {
             let found = try await datapoints(of: alarm, until: minute + 1)
             let verdict = alarm.rule.evaluate(found.map { $0?.value })
-            let isKnown = alarm.isUnchecked != true && (verdict.state == nil || verdict.state == alarm.state)
-            guard !isKnown else { continue }
+            let isSame = verdict.state == nil || verdict.state == alarm.state
+            let isPremature = verdict.isAssumed && lacksHistory(alarm, at: minute)
+            guard alarm.isUnchecked == true || !(isSame || isPremature) else { continue }
             let reason = AlarmReason(alarm, verdict, found)
             try await keeper.update { state in
                 // The alarm may have been reconfigured in the meantime.
@@ -114,6 +119,13 @@ actor MetricWatch {
                 state.set(next, of: alarm.id, reason: reason.text, data: reason.data, now: .now)
             }
         }
+    }
+
+    /// Whether one of an alarm's periods lies in the gap. That data is not missing because of the resource, and must
+    /// not raise or end the alarm.
+    private func lacksHistory(_ alarm: AlarmRecord, at minute: Int64) -> Bool {
+        let minutes = alarm.period / 60
+        return gap.count >= minutes && minute - gap.upperBound < minutes * alarm.rule.evaluationPeriods
     }
 
     /// One datapoint for each recent period, newest first; nil for a period without samples.

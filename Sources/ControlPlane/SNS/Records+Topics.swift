@@ -38,6 +38,8 @@ package struct WaitingMessageRecord: StateRecord {
     package var message: TopicMessage
     /// Subscriber ARNs. The topic's own ARN stands for the receiver that is configured in `Topics`.
     package var undelivered: [String]
+    /// Its size in the store when it was queued, which escapes can make six times the message's. Older records lack it.
+    var storedBytes: Int?
 }
 
 extension DesiredState {
@@ -64,7 +66,9 @@ extension DesiredState {
     mutating func send(_ message: TopicMessage, in topic: String, to receivers: [String]) {
         guard !receivers.isEmpty else { return }
         let id = EventRecord.id(number: (waitingMessages.keys.max().flatMap { Int64($0) } ?? 0) + 1)
-        waitingMessages[id] = WaitingMessageRecord(id: id, topic: topic, message: message, undelivered: receivers)
+        let record = WaitingMessageRecord(id: id, topic: topic, message: message, undelivered: receivers)
+        waitingMessages[id] = record
+        waitingMessages[id]?.storedBytes = try? JSONEncoder().encode(record).count
         let waiting = waitingMessages.values.filter { $0.topic == topic }.map(\.id)
         if waiting.count > Self.waitingMax, let oldest = waiting.min() { waitingMessages[oldest] = nil }
     }

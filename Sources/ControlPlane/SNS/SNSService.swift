@@ -154,7 +154,8 @@ struct SNSService: HandlerService {
         let (arn, routes) = (try input.required("TopicArn"), routes.current)
         try await keeper.update { [message] state in
             if routes.topic(arn) == nil { _ = try topic(input, in: state) }
-            guard state.waitingMessages.values.reduce(0, { $0 + $1.message.bytes }) < Self.waitingBytesMax else {
+            let waitingBytes = state.waitingMessages.values.reduce(0) { $0 + ($1.storedBytes ?? $1.message.bytes) }
+            guard waitingBytes < Self.waitingBytesMax else {
                 throw AWSError("Throttled", "The queue of undelivered messages is full. Retry later.", status: 429)
             }
             state.publish(message, in: arn, routes: routes)

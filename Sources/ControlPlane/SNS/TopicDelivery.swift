@@ -98,8 +98,7 @@ actor TopicDelivery {
             throw ControlError("the topic's address is not valid", remedy: "set it with `borealis topic set`")
         }
         var tls = TLSConfiguration.makeClientConfiguration()
-        // Read the file each time, since the certificates may have been renewed.
-        if let file = route?.authority { tls.trustRoots = .certificates(try NIOSSLCertificate.fromPEMFile(file)) }
+        if let route { tls.trustRoots = try route.trustRoots() }
         let call = HTTPCall(url: address.url, tls: tls, answerBytesMax: nil)
         let request = try waiting.message.request(in: waiting.topic, to: subscriber, endpoint: endpoint)
         let headers = request.headers + (address.authorization.map { [("authorization", $0)] } ?? [])

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Files
-internal import Foundation
+package import Foundation
 internal import NIOSSL
 
 /// Routes that the operator configures for SNS topics, in addition to their subscribers. Each topic can have one HTTP
@@ -13,6 +13,8 @@ package struct Topics: Codable, Sendable, Equatable {
         package var url: String
         /// A file of CA certificates for verifying an `https` receiver; nil uses the system's.
         package var authority: String?
+        /// A copy of those certificates (DER), for a machine that takes over and lacks the file.
+        package var certificates: [Data]?
 
         /// Nil if `arn` is not a topic ARN or `url` is not a valid receiver address.
         package init?(arn: String, url: String, authority: String?) {
@@ -23,9 +25,21 @@ package struct Topics: Codable, Sendable, Equatable {
         }
 
         /// - Throws: if `authority` holds no certificates, so that every delivery would fail
-        package func checkAuthority() throws {
-            guard let authority, (try? NIOSSLCertificate.fromPEMFile(authority))?.isEmpty != false else { return }
-            throw ControlError("cannot read certificates from \(authority)", remedy: "specify a file in PEM format")
+        package mutating func copyAuthority() throws {
+            guard let authority else { return }
+            guard let found = try? NIOSSLCertificate.fromPEMFile(authority), !found.isEmpty else {
+                throw ControlError("cannot read certificates from \(authority)", remedy: "specify a file in PEM format")
+            }
+            certificates = try found.map { Data(try $0.toDERBytes()) }
+        }
+
+        /// Reads the file each time, since the certificates may have been renewed.
+        func trustRoots() throws -> NIOSSLTrustRoots {
+            guard let authority else { return .default }
+            guard let certificates, !FileManager.default.fileExists(atPath: authority) else {
+                return .certificates(try NIOSSLCertificate.fromPEMFile(authority))
+            }
+            return .certificates(try certificates.map { try NIOSSLCertificate(bytes: Array($0), format: .der) })
         }
     }
 

@@ -28,6 +28,7 @@ struct Topic: ParsableCommand {
             let topics = try Topics.load(region.existingDirectory().topics).topics.map { topic in
                 var shown = topic
                 shown.url = Topics.withoutPassword(topic.url)
+                shown.certificates = nil
                 return shown
             }
             if json { return try topics.printJSON() }
@@ -60,8 +61,8 @@ struct Topic: ParsableCommand {
         func run() throws {
             let directory = try region.settingsDirectory()
             let file = ca.map(DataDirectory.resolve)
-            guard let topic = Topics.Topic(arn: arn, url: url, authority: file) else { return }
-            try topic.checkAuthority()
+            guard var topic = Topics.Topic(arn: arn, url: url, authority: file) else { return }
+            try topic.copyAuthority()
             try PrivateFile.withLock(directory.topics) {
                 var topics = try Topics.load(directory.topics)
                 topics.set(topic)
