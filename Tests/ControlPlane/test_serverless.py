@@ -95,3 +95,18 @@ def test_a_serverless_instance_is_paused(lazy):
             cursor.execute("SELECT 1")
             assert cursor.fetchone() == (1,)
         told("Successfully resumed the DB instance.")
+
+
+@pytest.mark.long
+def test_a_pause_that_fails_is_undone():
+    with running("--pause-after", "1s") as api:
+        region = api.region
+        url = region.cluster()["writer"]["url"]
+        settings, = (region.directory / "run").glob("storage*.json")
+        with psycopg.connect(url, connect_timeout=30):
+            settings.unlink()
+            settings.mkdir()
+        until("the pause fails", lambda: "cannot pause a cluster" in (region.directory / "logs/region.log").read_text())
+        region.wait("the cluster is available", lambda status: find(status, "demo")["status"] == "available", 30)
+        settings.rmdir()
+        wait_paused(region, "demo")

@@ -128,8 +128,15 @@ extension Supervisor {
             try setup.metadata.setPaused(true, cluster: cluster.id)
         else { return false }
         logger.notice("pausing an idle cluster", metadata: ["cluster": "\(cluster.id)"])
-        try setup.saveRoles()
-        for record in records where record.isRunning { try release(record.id) }
+        do {
+            try setup.saveRoles()
+            for record in records where record.isRunning { try release(record.id) }
+        } catch {
+            // Nothing watches the engines of a paused cluster.
+            _ = try setup.metadata.setPaused(false, cluster: cluster.id)
+            try? retellingOnError(cluster.id) { try startInstances(of: cluster.id) }
+            throw error
+        }
         return true
     }
 
