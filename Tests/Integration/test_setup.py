@@ -104,9 +104,22 @@ def test_what_up_remembers(make_region):
     region = make_region()
     region.up("--no-api", "--state", "etcd://127.0.0.1:1")
     region.down()
+    # As if the API had run.
+    (region.directory / "metrics.sqlite").touch()
     with socket.create_server(("127.0.0.1", 0)) as taken:
         refuse(region, "--detach", "--port", taken.getsockname()[1], says="in use")
         refuse(region, "--detach", "--state", "sqlite", says="cannot be changed")
+
+
+@pytest.mark.long
+def test_a_mistyped_state_can_be_corrected(make_region):
+    region = make_region(arguments=["--no-demo", "--api-port", free_port()])
+    assert "etcd at" in region.up("--state", "etcd://127.0.0.1:1").stderr
+    region.down()
+    region.up("--state", "sqlite")
+    until("the API has its store", (region.directory / "control.sqlite").exists)
+    region.down()
+    refuse(region, "--detach", "--state", "etcd://127.0.0.1:1", says="cannot be changed")
 
 
 @pytest.mark.long

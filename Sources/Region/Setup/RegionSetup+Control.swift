@@ -61,17 +61,18 @@ extension RegionSetup {
         return true
     }
 
-    /// The store is fixed when the region is created: two stores would be two sources of truth.
+    /// The store is fixed once it has been used: two stores would be two sources of truth.
     private func store() throws -> String {
-        let known = try metadata.setting(Self.stateSetting)
-        let isUsed = known != nil || !PrivateFile.isAbsent(directory.controlStore)
-        let remembered = known ?? (isUsed ? Self.sqlite : nil)
-        if let remembered, let wanted = options.state, wanted != remembered {
+        let isLocal = !PrivateFile.isAbsent(directory.controlStore)
+        let remembered = try metadata.setting(Self.stateSetting) ?? (isLocal ? Self.sqlite : nil)
+        // The metrics are opened after the store. A machine that takes over has no copy of them.
+        let isUsed = isLocal || !PrivateFile.isAbsent(directory.metrics) || !hosts.isEmpty
+        if isUsed, let remembered, let wanted = options.state, wanted != remembered {
             throw RegionError(
                 "this region keeps its control plane's state in \(remembered), which cannot be changed",
                 remedy: "omit --state, or create another region with --data")
         }
-        let chosen = remembered ?? options.state ?? Self.sqlite
+        let chosen = options.state ?? remembered ?? Self.sqlite
         try metadata.set(Self.stateSetting, to: chosen)
         return chosen == Self.sqlite ? directory.controlStore : chosen
     }

@@ -317,7 +317,7 @@ extension Up {
             help: ArgumentHelp(
                 """
                 Where the AWS API stores its state: sqlite, or etcd://host:port[,host:port...][/name] (use https:// \
-                for etcd with TLS). Set when the region is created. Default: sqlite.
+                for etcd with TLS). Fixed once the API has started. Default: sqlite.
                 """,
                 valueName: "place"))
         var state: String?

@@ -136,7 +136,9 @@ struct Up: ParsableCommand {
         defer { fflush(nil) }
         let keys = aws.api && report.host == nil ? Env.awaitKeys(region.directory) : nil
         if aws.api, report.host == nil, keys == nil {
-            Terminal.note("the AWS API is not responding yet: see \(region.directory.log(ControlConfiguration.role))")
+            let role = ControlConfiguration.role
+            let reason = (try? region.status())?.processes.first { $0.role == role }?.reason
+            Terminal.note("the AWS API is not responding yet: \(reason ?? "see \(region.directory.log(role))")")
         }
         if json { return try report.printJSON() }
         if let trouble = report.misrouting { Terminal.note(trouble) }
