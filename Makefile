@@ -30,8 +30,9 @@ ENGINE ?= postgres
 .PHONY: run setup build build-tests shim test test-long test-upstream unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
 
 ## Install what is missing, build, start a region with a cluster of each engine, print a psql and a mysql line.
+## ARGS go to `borealis up`.
 run: setup build
-	scripts/run
+	scripts/run $(ARGS)
 
 ## Install any missing Debian packages. Fast if there are none.
 setup:
@@ -123,7 +124,7 @@ format:
 	$(SWIFT) format --in-place --recursive --parallel Sources Tests Package.swift
 
 down:
-	$(BOREALIS) down
+	$(BOREALIS) down $(ARGS)
 
 clean:
 	$(SWIFT) package clean

@@ -30,17 +30,17 @@ class Account:
             os.chown(home, entry.pw_uid, entry.pw_gid)
             self.options = {"user": name, "group": entry.pw_gid, "extra_groups": []}
 
-    def do(self, *line):
+    def do(self, *line, fails=False):
         environment = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": str(self.home), "XDG_STATE_HOME": str(self.home)}
         environment |= {k: v for k, v in os.environ.items() if k == "BOREALIS_SHIM"}
         result = subprocess.run(
             list(map(str, line)), capture_output=True, text=True, timeout=2 * DEADLINE, stdin=subprocess.DEVNULL,
             env=environment, cwd="/", **self.options)
-        assert result.returncode == 0, result.stdout + result.stderr
-        return result.stdout
+        assert bool(result.returncode) == fails, result.stdout + result.stderr
+        return result.stderr if fails else result.stdout
 
-    def make_run(self):
-        return self.do(ROOT / "scripts/run", "--timeout", int(DEADLINE), *self.ports)
+    def make_run(self, *arguments, fails=False):
+        return self.do(ROOT / "scripts/run", "--timeout", int(DEADLINE), *self.ports, *arguments, fails=fails)
 
     def status(self):
         return json.loads(self.do(BOREALIS, "status", "--json"))
@@ -79,3 +79,17 @@ def test_make_run(make_region, who):
             assert connection.execute("SELECT count(*) FROM kept").fetchone() == (1000,)
     finally:
         account.down()
+
+
+@pytest.mark.long
+def test_make_run_reports_the_region_that_it_is_given(make_region):
+    account = Account(None, make_region().directory)
+    data = ["--data", account.home / "other"]
+    try:
+        account.make_run(*data)
+        assert "already running" in account.make_run(*data)
+        for zone in "ab":
+            account.do(BOREALIS, "fault", "kill-az", zone, *data)
+        assert "quorum" in account.make_run(*data, fails=True)
+    finally:
+        account.do(BOREALIS, "down", *data)

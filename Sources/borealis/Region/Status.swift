@@ -20,14 +20,26 @@ struct Status: ParsableCommand {
     @OptionGroup var region: RegionOptions
     @Flag(help: "Print JSON.") var json = false
     @Flag(help: "Print metrics in the Prometheus text format.") var metrics = false
+    @Flag(help: "Exit with an error if a running cluster is not available, or writes lack a quorum.") var check = false
 
     func validate() throws { if json, metrics { throw ValidationError("use either --json or --metrics") } }
 
     func run() throws {
         let report = try region.status()
-        if json { return try report.printJSON() }
-        if metrics { return print(report.metrics, terminator: "") }
-        show(report)
+        if json {
+            try report.printJSON()
+        } else if metrics {
+            print(report.metrics, terminator: "")
+        } else {
+            show(report)
+        }
+        guard check, report.host == nil else { return }
+        if let obstacle = report.quorumObstacle { throw obstacle }
+        guard report.hasStarted else {
+            throw RegionError(
+                "the region is running, but is not available: \(report.progressText)",
+                remedy: "see its logs, or end injected faults with `borealis fault heal`")
+        }
     }
 
     private func show(_ report: StatusReport) {
