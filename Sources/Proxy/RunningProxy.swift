@@ -222,7 +222,8 @@ actor RunningProxy {
         let configuration = self.configuration
         state.name = configuration.name
         router.configure(configuration)
-        for loop in loops { loop.eventLoop.execute { loop.value.configure(configuration, settings) } }
+        // Wait, so that the message below means that the new settings apply.
+        for loop in loops { try? await loop.eventLoop.submit { loop.value.configure(configuration, settings) }.get() }
         for (place, context) in places { servers[place]?.context.withLockedValue { $0 = context } }
         for (index, group) in configuration.groups.enumerated() { await close(allBut: group.listeners, group: index) }
         if fixed.isEmpty { logger.notice("configuration reloaded") }

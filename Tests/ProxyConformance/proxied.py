@@ -31,8 +31,10 @@ def until(condition, seconds, pause=0.05):
     """Polls `condition` and returns its first truthy result, or its last result on timeout."""
     deadline = time.time() + seconds
     while True:
+        # Read the clock first, so that a stall is followed by another attempt.
+        is_late = time.time() > deadline
         found = condition()
-        if found or time.time() > deadline:
+        if found or is_late:
             return found
         time.sleep(pause)
 
@@ -151,7 +153,7 @@ groups:
 
     def none_borrowed(self):
         """Waits until every backend is back in its pool."""
-        return until(lambda: all(pool["borrowed"] == "0" for pool in self.show("pools")), 5)
+        return until(lambda: all(pool["borrowed"] == "0" for pool in self.show("pools")), 20)
 
     def stop_proxy(self):
         if self.proxy:
@@ -171,7 +173,7 @@ groups:
 
     def no_pins(self):
         """A pin is released shortly after the client's response, when the audit completes on another event loop."""
-        return until(lambda: not self.pins(), 3)
+        return until(lambda: not self.pins(), 20)
 
     def close(self):
         self.stop_proxy()

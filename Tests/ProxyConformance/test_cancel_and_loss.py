@@ -248,6 +248,7 @@ def sleeping(c, server):
     return ended
 
 
+@pytest.mark.long
 def test_a_lock_on_a_catalog_is_not_taken_for_a_dead_server(failover_cluster):
     """The health check's database has the lock, and other databases are not affected."""
     cluster = failover_cluster

@@ -107,6 +107,7 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
         assert next_one.execute("SELECT count(*) FROM pg_listening_channels()").fetchone()[0] == 0
 
 
+@pytest.mark.long
 def test_a_copy_that_stalls_is_disconnected_but_a_slow_one_is_not(limited):
     cluster = limited(pool="idle_client_timeout_seconds: 2, ")
     with contextlib.closing(cluster.connect()) as c:

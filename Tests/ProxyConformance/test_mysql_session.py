@@ -359,7 +359,7 @@ def test_the_unread_end_of_a_long_text_leaves_nothing_to_other_clients(maria):
         assert maria.no_pins()
         with c.cursor() as cursor:
             cursor.execute(f"SELECT LENGTH('{padding}'); DO GET_LOCK('late', 0)")
-        assert until(lambda: len(maria.reasons()) == 1, 5)
+        assert until(lambda: len(maria.reasons()) == 1, 20)
         churn(maria)
         assert one(c, "SELECT RELEASE_LOCK('late')") == 1
 

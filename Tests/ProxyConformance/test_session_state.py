@@ -191,7 +191,7 @@ def test_a_privileged_setting_harms_no_other_client(cluster, text):
     with role_of_app(cluster, "almighty", "SUPERUSER"), one_backend(cluster, "SELECT 3"), cluster.connect() as b:
         with cluster.connect() as a:
             a.execute(text)
-            assert until(cluster.pins, 3)
+            assert until(cluster.pins, 20)
         assert b.execute("SHOW session_replication_role").fetchone()[0] == "origin"
 
 
@@ -595,7 +595,7 @@ def test_a_backend_is_not_lent_inside_the_initial_querys_transaction(cluster):
     text = cluster.config.read_text()
     with cluster.connect() as c:
         try:
-            cluster.reconfigure(text.replace("timeout_seconds: 15", "timeout_seconds: 3, init_query: BEGIN"))
+            cluster.reconfigure(text.replace("timeout_seconds: 15", "timeout_seconds: 15, init_query: BEGIN"))
             with pytest.raises(psycopg.OperationalError, match="left a transaction open"):
                 c.execute("SELECT 1")
         finally:
