@@ -4,6 +4,7 @@ internal import CBorealis
 internal import LayerStore
 internal import Locks
 internal import Logging
+internal import SegmentCore
 internal import Synchronization
 internal import Threads
 internal import VolumeModel
@@ -64,7 +65,12 @@ extension StorageHost {
     /// The group then gets priority, each new layer waits for a merge step, and commits wait for the layer. A step can
     /// take minutes, so the wait has a limit, which grows with the number of layers.
     func awaitMerging(of key: GroupKey) {
-        let excesses = nodes.compactMap { deltas(of: key.segment(on: $0)) }.map { $0 - configuration.deltasMax }
+        // A segment that is cut off or has a hole gains no layers, and would hide that the others are behind.
+        let growing = state.withLock { state in
+            state.nodes.filter(state.hears).compactMap { state.settledSegment(key.segment(on: $0)) }
+                .filter { !$0.machine.hasHoles }
+        }
+        let excesses = growing.map { $0.layers.statistics.deltas - configuration.deltasMax }
         guard excesses.contains(where: { $0 > 0 }) else { return }
         let seen = mergeStepEnded.value
         let isMerging = state.withLock { state in
@@ -75,9 +81,6 @@ extension StorageHost {
         guard isMerging, let excess = excesses.min(), excess > 0 else { return }
         mergeStepEnded.wait(seen: seen, milliseconds: Int32(clamping: excess * configuration.delayMillisecondsPerDelta))
     }
-
-    /// Nil if the segment is not in service.
-    private func deltas(of id: SegmentID) -> Int? { settledSegment(id)?.layers.statistics.deltas }
 
     /// Waits until no merge step uses a segment that has been taken out of service. Later steps skip it.
     func awaitMergeStep(of id: SegmentID) {
@@ -93,7 +96,7 @@ extension StorageHost {
         var (ids, idle) = (all, [SegmentID]())
         var merged = Merged.all
         // The most deltas first. Under load no segment is ever done, and one whose layers differ would get no turn.
-        while let id = ids.max(by: { deltas(of: $0) ?? 0 < deltas(of: $1) ?? 0 }), !isStopping {
+        while let id = ids.max(by: { deltas(of: $0) < deltas(of: $1) }), !isStopping {
             let isBusy = isBusy(&pace)
             // Including those that are done: a step may have become due since, and would set them apart for good.
             let peers = all.filter { $0 != id }
@@ -110,6 +113,8 @@ extension StorageHost {
         }
         return merged
     }
+
+    private func deltas(of id: SegmentID) -> Int { settledSegment(id)?.layers.statistics.deltas ?? 0 }
 
     /// Whether a merge or a copy may go on. A cut that finds the disk full takes its node out, and the nodes may share
     /// one disk.

@@ -103,12 +103,17 @@ private typealias F = HostFixture
 
     /// merge:  | begins ........................................ ends |
     /// layers:          | cuts until there are many | waits ........ | goes on |
-    @Test func `cutting pauses at the delta limit while a merge is in progress`() throws {
+    @Test(arguments: [false, true])
+    func `cutting pauses at the delta limit while a merge is in progress`(hasIsolatedPeer: Bool) throws {
         let hold = Hold()
         let most = Self.parts + 5
         try F.run(deltasMax: most, delayMillisecondsPerDelta: 60_000, onLayerStep: hold.onStep) { fixture in
             defer { hold.mayGoOn.open() }
             fixture.install([F.a1], on: F.a1)
+            if hasIsolatedPeer {
+                fixture.install([F.a2], on: F.a2)
+                try fixture.host.inject(.isolate([F.a2]))
+            }
             let first = try fixture.append(Self.parts, after: .zero, to: [F.a1])
             try #require(hold.isMerging.wait(.seconds(30)))
             let end = try fixture.append(Self.parts, after: first, to: [F.a1])
