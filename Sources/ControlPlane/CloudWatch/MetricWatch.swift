@@ -125,7 +125,8 @@ actor MetricWatch {
     /// not raise or end the alarm.
     private func lacksHistory(_ alarm: AlarmRecord, at minute: Int64) -> Bool {
         let minutes = alarm.period / 60
-        return gap.count >= minutes && minute - gap.upperBound < minutes * alarm.rule.evaluationPeriods
+        guard gap.count >= minutes, alarm.configured.seconds / 60 <= gap.upperBound else { return false }
+        return minute - gap.upperBound < minutes * alarm.rule.evaluationPeriods
     }
 
     /// One datapoint for each recent period, newest first; nil for a period without samples.
