@@ -114,7 +114,7 @@ def test_what_up_remembers(make_region):
 @pytest.mark.long
 def test_a_mistyped_state_can_be_corrected(make_region):
     region = make_region(arguments=["--no-demo", "--api-port", free_port()])
-    assert "etcd at" in region.up("--state", "etcd://127.0.0.1:1").stderr
+    assert "API is not responding" in region.up("--state", "etcd://127.0.0.1:1").stderr
     region.down()
     region.up("--state", "sqlite")
     until("the API has its store", (region.directory / "control.sqlite").exists)

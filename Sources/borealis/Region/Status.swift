@@ -20,7 +20,8 @@ struct Status: ParsableCommand {
     @OptionGroup var region: RegionOptions
     @Flag(help: "Print JSON.") var json = false
     @Flag(help: "Print metrics in the Prometheus text format.") var metrics = false
-    @Flag(help: "Exit with an error if a running cluster is not available, or writes lack a quorum.") var check = false
+    @Flag(help: "Fail if a running cluster is not available, or writes lack a quorum. No effect on a zone's host.")
+    var check = false
 
     func validate() throws { if json, metrics { throw ValidationError("use either --json or --metrics") } }
 
