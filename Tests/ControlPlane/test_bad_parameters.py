@@ -61,6 +61,7 @@ def pair(api):
     api.delete(pair.name)
 
 
+@pytest.mark.long
 def test_a_bad_parameter_exposed_by_a_failover_can_be_reverted(pair):
     pair.fail_over_with(*FATAL)
     pair.becomes("available", "incompatible-parameters", "incompatible-parameters")
