@@ -7,6 +7,8 @@ import signal
 import sqlite3
 import threading
 
+import botocore.exceptions
+
 from .region import BOREALIS, children, free_port, is_alive, kill, until
 
 ADDRESSES = {"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
@@ -16,6 +18,13 @@ def revision(region):
     (copy,) = region.directory.glob("storage/storage-?/metadata.sqlite")
     with contextlib.closing(sqlite3.connect(f"file:{copy}?mode=ro", uri=True)) as metadata:
         return metadata.execute("SELECT value FROM setting WHERE name = 'revision'").fetchone()
+
+
+def parameter_groups(region):
+    with contextlib.suppress(botocore.exceptions.BotoCoreError):
+        return [g["DBClusterParameterGroupName"] for g in region.aws().describe_db_cluster_parameter_groups()[
+            "DBClusterParameterGroups"]]
+    return []
 
 
 class Machines:
