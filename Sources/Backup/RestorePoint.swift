@@ -49,6 +49,13 @@ extension RestorePoint {
     ///   - moment: microseconds since 1970
     /// - Returns: their LSNs
     package static func needed(_ points: [RestorePoint], since moment: UInt64) -> Set<UInt64> {
+        let all = chain(points, since: moment)
+        guard points.contains(where: { $0.originalFromTime != nil }) else { return all }
+        // A point that was made while the clock was behind has the LSNs of older ones, but not their times.
+        return all.union(chain(points.filter { $0.originalFromTime == nil && $0.time >= moment }, since: moment))
+    }
+
+    private static func chain(_ points: [RestorePoint], since moment: UInt64) -> Set<UInt64> {
         guard var last = points.last else { return [] }
         var needed: Set<UInt64> = [last.lsn]
         var young = points.filter { $0.time >= moment }

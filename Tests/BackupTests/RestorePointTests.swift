@@ -152,6 +152,15 @@ import VolumeModel
         #expect(RestorePoint.needed(points, since: 12) == [30, 25, 20])
     }
 
+    /// The newest point has the LSNs of the two before it, but none of their times.
+    @Test func `a backup that is dated before its own history does not replace that history`() throws {
+        var misdated = try Self.point(20, 30)
+        misdated.date(1, from: 20)
+        let points = [try Self.point(10, 20), try Self.point(15, 25), try Self.point(18, 28), misdated]
+        #expect(RestorePoint.needed(points, since: 0) == [30, 28, 20])
+        #expect(RestorePoint.needed(points, since: 29) == [30])
+    }
+
     @Test func `history starts at a batch boundary, dated to when the log first reached it`() {
         let second: UInt64 = 1_000_000
         let timeline = Self.rested
