@@ -2,6 +2,7 @@
 
 internal import Backup
 internal import CBorealis
+internal import Dispatch
 internal import Engines
 internal import Foundation
 internal import Keyring
@@ -26,6 +27,10 @@ final class Backups: Sendable {
     static let historyBytes = 4 * logBytesMax
     /// Delays the first backup, so that it does not compete with cluster creation or region startup.
     private static let firstAfter: Duration = .seconds(60)
+    /// How many scheduled backups run at once. A storage process keeps sixteen exports, and also needs them for repairs.
+    private static let atOnce = 4
+    /// After this long a backup begins without a turn, because those under way may take hours.
+    private static let turnSeconds = 60
     private static let pauseAfterFailure: Duration = .seconds(20)
     /// When a backup that stores nothing is reported. A hanging store takes half an hour to fail it.
     private static let stallTime: Duration = .seconds(300)
@@ -123,6 +128,7 @@ final class Backups: Sendable {
     let state = Mutex(State())
     /// Held while the list of snapshots is read or changed in the object store.
     let listing = Mutex<Void>(())
+    private let turns = DispatchSemaphore(value: Backups.atOnce)
     /// Signalled when there may be backups to remove.
     let leftovers = EventCount()
     /// Whether the region is stopping, and its storage nodes with it.
@@ -190,6 +196,8 @@ final class Backups: Sendable {
             guard isDue else { continue }
             startThread("backup") { [self] in
                 bx_thread_is_background()
+                let hasTurn = turns.wait(timeout: .now() + .seconds(Self.turnSeconds)) == .success
+                defer { if hasTurn { turns.signal() } }
                 _ = try? makePoint(of: cluster, atLeast: end ?? .zero, isPinned: false)
             }
         }
