@@ -67,11 +67,11 @@ extension Reconciler {
         case .deleting: try await remove(cluster)
         case .stopping where members.allSatisfy { $0.status == .stopped }:
             try await settle(cluster, .stopped, .clusterStopped) {
-                $0.automaticRestart = Timestamp(seconds: Timestamp.now.seconds + Self.stoppedSecondsMax)
+                $0.automaticRestart = Timestamp(seconds: Timestamp.now.forExpiry.seconds + Self.stoppedSecondsMax)
             }
         case .starting where members.allSatisfy(hasStarted):
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
-        case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
+        case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now.forExpiry } == true:
             try await startByItself(cluster)
         // A secondary cluster's users come from the primary.
         case .available where isSecondary, .resettingMasterCredentials where isSecondary:
