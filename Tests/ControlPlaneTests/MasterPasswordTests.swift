@@ -52,6 +52,35 @@ import Testing
         #expect(await plane.passwords == ["c": "another-one"])
     }
 
+    @Test(.mustEnd) func `a change of password that is stuck stays pending, but blocks no other request`() async throws
+    {
+        let clients = try Self.makeClients()
+        defer { try? FileManager.default.removeItem(at: clients) }
+        let fixture = try await ServiceFixture { _ in clients.path }
+        let plane = ScriptedPlane()
+        func pending() async throws -> AWSValue? {
+            let found = try await fixture.perform("DescribeDBClusters", ["DBClusterIdentifier": "c"])["DBClusters"]
+            return found?.list?.first?["PendingModifiedValues"]?["MasterUserPassword"]
+        }
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        let (client, away) = (clients.appending(path: "psql"), clients.appending(path: "away"))
+        try FileManager.default.moveItem(at: client, to: away)
+        _ = try await fixture.perform(
+            "ModifyDBCluster", ["DBClusterIdentifier": "c", "MasterUserPassword": "another-one"])
+        try await fixture.keeper.update { $0.clusters["c"]?.passwordAsked = Timestamp(seconds: 1) }
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        _ = try await fixture.perform(
+            "CreateDBClusterSnapshot", ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "s"])
+        #expect(try await pending() == "****")
+
+        try FileManager.default.moveItem(at: away, to: client)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.password == nil }
+        #expect(try await pending() == nil)
+        #expect(await plane.passwords == ["c": "another-one"])
+    }
+
     /// Password and salt of RFC 7677.
     @Test func `the SCRAM verifier matches the one PostgreSQL would compute`() throws {
         let salt = try #require(Data(base64Encoded: "W22ZaJ0SNY7soEsUEjb6gQ=="))

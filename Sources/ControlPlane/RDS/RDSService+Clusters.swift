@@ -370,9 +370,7 @@ extension RDSService {
         }
         fields["ServerlessV2ScalingConfiguration"] = cluster.scaling?.described
         fields["MasterUserSecret"] = masterSecret(of: cluster, in: state)
-        if cluster.status == .resettingMasterCredentials {
-            fields["PendingModifiedValues"] = ["MasterUserPassword": "****"]
-        }
+        if cluster.isPasswordAsked { fields["PendingModifiedValues"] = ["MasterUserPassword": "****"] }
         if let upgrade = cluster.upgrade {
             fields["PendingModifiedValues"] = ["EngineVersion": .string(upgrade.engineVersion)]
         }

@@ -51,7 +51,7 @@ extension RDSService {
         } else {
             return
         }
-        cluster.status = .resettingMasterCredentials
+        cluster.askForPassword()
     }
 
     private static func checkChoice(isManaged: Bool) throws(AWSError) {

@@ -59,6 +59,8 @@ package struct ClusterRecord: StateRecord {
     package var masterUsername: String
     /// The sealed master password, kept until the data plane has it.
     package var password: Data?
+    /// When a request asked for that password; nil for a scheduled rotation.
+    package var passwordAsked: Timestamp?
     /// The name of the secret that holds a managed master password; nil if the user chooses the password.
     package var masterSecret: String?
     /// The master key that the user specified; nil for the region's own key.

@@ -78,8 +78,10 @@ extension Reconciler {
             guard cluster.password != nil || cluster.status != .available else { break }
             logger.warning("a failover has cancelled a change of password", metadata: ["cluster": "\(cluster.id)"])
             try await dropPassword(of: cluster)
+        // The change goes on. But that status refuses snapshots, failovers, and another password.
+        case .resettingMasterCredentials where cluster.isPasswordOverdue: try await settle(cluster, .available)
         case .resettingMasterCredentials: try await resetPassword(of: cluster, members, found)
-        case .available where cluster.password != nil: try await changePassword(of: cluster, members, found, nil)
+        case .available where cluster.password != nil: try await changePassword(of: cluster, members, found)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available)
         case .failingOver where members.contains { isWriter($0, cluster) && holdsUpFailover($0, cluster, found) }:
@@ -182,6 +184,7 @@ extension Reconciler {
             guard var record = state.clusters[cluster.id], record.status == cluster.status else { return }
             record.status = status
             change(&record)
+            if record.password == nil { record.passwordAsked = nil }
             state.clusters[cluster.id] = record
             if record.password == nil { state.publishPassword(of: record) }
             if let event { state.note(event, cluster: record, account: account) }

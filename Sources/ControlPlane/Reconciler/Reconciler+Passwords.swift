@@ -11,9 +11,9 @@ extension Reconciler {
         // password, so the new one stays in the record until there is a writer.
         guard cluster.password != nil, members.contains(where: { $0.status != .incompatibleParameters }) else {
             try await keeper.update { $0.publishPassword(of: cluster) }
-            return try await settle(cluster, .available, .credentialsReset)
+            return try await settle(cluster, .available, .credentialsReset) { $0.passwordAsked = nil }
         }
-        try await changePassword(of: cluster, members, found, .credentialsReset)
+        try await changePassword(of: cluster, members, found)
     }
 
     /// Gives up a change of password that cannot succeed, as on a cluster that has become a secondary.
@@ -36,7 +36,7 @@ extension Reconciler {
 
     /// Changes the password on a running writer. `bringUp` handles a writer that is still starting.
     func changePassword(
-        of cluster: ClusterRecord, _ members: [InstanceRecord], _ found: ObservedCluster?, _ event: EventKind?
+        of cluster: ClusterRecord, _ members: [InstanceRecord], _ found: ObservedCluster?
     ) async throws {
         guard let writer = members.first(where: { isWriter($0, cluster) }), !writer.status.isComingUp else { return }
         guard let session = found?.writer.flatMap({ session(cluster, $0) }) else {
@@ -48,7 +48,7 @@ extension Reconciler {
             if EngineSession.isRefusal(error) { try await noteTrouble(.passwordChangeWaits, of: cluster) }
             throw error
         }
-        try await settle(cluster, .available, event) { $0.password = nil }
+        try await settle(cluster, .available, cluster.isPasswordAsked ? .credentialsReset : nil) { $0.password = nil }
     }
 
     /// Sets the pending master password on a running writer, then records it in the data plane.

@@ -83,8 +83,18 @@ extension SecretRecord {
 }
 
 extension ClusterRecord {
-    /// A rotation that takes longer is considered stuck, but is still retried.
+    /// A change of password that takes longer is considered stuck, but is still retried.
     private static let rotationSecondsMax: Int64 = 300
+
+    /// Whether a request's change of password has yet to reach the engine.
+    var isPasswordAsked: Bool { status == .resettingMasterCredentials || passwordAsked != nil }
+
+    var isPasswordOverdue: Bool {
+        passwordAsked.map { Timestamp.now.seconds - $0.seconds > Self.rotationSecondsMax } ?? false
+    }
+
+    /// Records that a request has staged a new password.
+    mutating func askForPassword() { (status, passwordAsked) = (.resettingMasterCredentials, .now) }
 
     /// The secret's status in AWS's terms. An impaired secret still provides the password but cannot be rotated.
     func secretStatus(_ secret: SecretRecord, now: Timestamp) -> String {

@@ -249,7 +249,7 @@ struct SecretsService: HandlerService {
                     "InvalidRequestException", "The secret cannot be rotated during a switchover of \(global.name).")
             }
             try state.renewPassword(of: &cluster, box, account, version: token)
-            cluster.status = .resettingMasterCredentials
+            cluster.askForPassword()
             state.clusters[cluster.id] = cluster
             return answer(state.secrets[secret.id] ?? secret)
         }
