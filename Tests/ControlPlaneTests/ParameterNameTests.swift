@@ -57,6 +57,28 @@ import Testing
         #expect(replaced == ["j": ["timezone"]])
     }
 
+    @Test(.mustEnd) func `a parameter is reset in an engine that took it although the call failed`() async throws {
+        let fixture = try await ServiceFixture()
+        let catalog = try JSONDecoder().decode(ParameterCatalogRecord.self, from: Data(Self.catalog.utf8))
+        try await fixture.keeper.update { $0.catalogs[catalog.id] = catalog }
+        _ = try await fixture.perform("CreateDBParameterGroup", ServiceFixture.parameterGroup("DBParameterGroup", "g"))
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform(
+            "CreateDBInstance", ServiceFixture.instance("i", "c").with(["DBParameterGroupName": "g"]))
+        let plane = ScriptedPlane()
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        let parameter: AWSValue = ["ParameterName": "timezone", "ParameterValue": "UTC", "ApplyMethod": "immediate"]
+        let change: AWSValue = ["DBParameterGroupName": "g", "Parameters": [parameter]]
+        await plane.during(.configureInstance) {
+            _ = try await fixture.perform("ResetDBParameterGroup", change)
+            throw CancellationError()
+        }
+        _ = try await fixture.perform("ModifyDBParameterGroup", change)
+        while await plane.configuredSettings["i"].map({ $0["timezone"] != nil }) ?? true {
+            try await fixture.reconcile(plane, for: .milliseconds(50))
+        }
+    }
+
     @Test(.mustEnd) func `a paused instance gets a dynamic parameter before it resumes`() async throws {
         let fixture = try await ServiceFixture()
         let catalog = try JSONDecoder().decode(ParameterCatalogRecord.self, from: Data(Self.catalog.utf8))

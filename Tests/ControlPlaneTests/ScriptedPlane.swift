@@ -54,6 +54,7 @@ actor ScriptedPlane: DataPlane {
     private(set) var isPaused = false
     /// The settings that each instance's latest change replaced, unless it replaced all.
     private(set) var replacedSettings: [String: Set<String>] = [:]
+    private(set) var configuredSettings: [String: [String: String]] = [:]
     /// Each cluster's requested backtrack window, and the earliest time it can backtrack to.
     private(set) var backtrackWindows: [String: Int] = [:]
     private var backtrackFrom: [String: Date] = [:]
@@ -82,7 +83,7 @@ actor ScriptedPlane: DataPlane {
     private var isStoreSlow = false
     private var isStoreBroken = false
 
-    enum Call { case ensureCluster, ensureInstance, ensureEndpoint, setGlobalPart }
+    enum Call { case ensureCluster, ensureInstance, configureInstance, ensureEndpoint, setGlobalPart }
     private var interruptions: [Call: @Sendable () async throws -> Void] = [:]
 
     /// Runs `body` within a call, like an API request that arrives while a reconciler waits for the region.
@@ -324,6 +325,8 @@ actor ScriptedPlane: DataPlane {
     }
     func configureInstance(_ id: String, settings: [String: String], replacing names: Set<String>?) async throws {
         replacedSettings[id] = names
+        configuredSettings[id] = settings
+        try await interrupt(.configureInstance)
     }
     func setPromotionTier(_ tier: Int, of instance: String) async throws {
         if let index = instances.firstIndex(where: { $0.id == instance }) { instances[index].promotionTier = tier }

@@ -159,6 +159,8 @@ package struct InstanceRecord: StateRecord {
         package var generation: Int?
         /// Parameters whose reset waits for the next start, each with the level of the group in which it was reset.
         package var pendingResets: [String: ParameterGroupRecord.Level]?
+        /// Parameters whose latest change may or may not have reached the engine.
+        package var unconfirmed: Set<String>?
 
         /// Replaces the name of a deleted group with one that no group can have.
         mutating func forget(_ group: ParameterGroupRecord) {

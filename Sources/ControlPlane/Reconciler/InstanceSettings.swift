@@ -49,8 +49,8 @@ struct InstanceSettings {
             if instanceValues[name] != nil { return instanceSwapped }
             return clusterSwapped || instanceSwapped && (formerValues == nil || formerValues?[name] != nil)
         }
-        for name in Set(wanted.keys).union(applied.settings.keys)
-        where wanted[name] != applied.settings[name] && name != ActivityIdentity.setting {
+        let changed = Set(wanted.keys).union(applied.settings.keys).filter { settings[$0] != applied.settings[$0] }
+        for name in changed.union(applied.unconfirmed ?? []) where name != ActivityIdentity.setting {
             let parameter = catalog?.parameters.first { $0.name.lowercased() == name }
             let resetLevel = applied.pendingResets?[name]
             let waits = resetLevel != nil || values[name]?.waitsForReboot == true

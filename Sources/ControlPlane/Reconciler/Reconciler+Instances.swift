@@ -245,9 +245,16 @@ extension Reconciler {
         let given = next
         // An adopted engine has settings that its record lacks, such as those of `--set`.
         let replaced: Set<String>? = instance.generation > 0 ? nil : settings.changesNow
+        // A call that fails may still take effect, and the change may be taken back before it is repeated.
+        let sent = settings.changesNow.union(applied.unconfirmed ?? [])
+        try await settle(instance, .available) { $0.applied?.unconfirmed = sent }
         try await plane.configureInstance(instance.planeID, settings: given, replacing: replaced)
         crash.pass("instance-configured")
-        try await settle(instance, .available) { $0.applied?.settings = given }
+        let left = sent.subtracting(settings.changesNow)
+        try await settle(instance, .available) {
+            $0.applied?.settings = given
+            $0.applied?.unconfirmed = left.isEmpty ? nil : left
+        }
     }
 
     /// Queries an engine for its parameter catalog once and stores the result.
