@@ -62,15 +62,8 @@ import Testing
     }
 
     @Test func `without ApplyImmediately a stream waits for the maintenance window`() async throws {
-        /// Sets a two-hour window that starts `offset` seconds from now.
         func setWindow(_ offset: Int64) async throws {
-            let days = ["thu", "fri", "sat", "sun", "mon", "tue", "wed"]
-            func text(_ seconds: Int64) -> String {
-                let (day, minute) = (Int(seconds / 86400 % 7), seconds / 60 % 1440)
-                return days[day] + String(format: ":%02d:%02d", minute / 60, minute % 60)
-            }
-            let start = Int64(Date().timeIntervalSince1970) + offset
-            let window = "\(text(start))-\(text(start + 7200))"
+            let window = maintenanceWindow(startingIn: offset)
             try await fixture.keeper.update { $0.instances["i"]?.maintenanceWindow = window }
         }
         try await setWindow(6 * 3600)

@@ -16,14 +16,13 @@ extension Reconciler {
         return Timestamp.now.seconds - asked.seconds < Self.deliverySecondsMax
     }
 
-    /// Whether a running instance must restart now to match its cluster's activity stream.
-    func isActivityDue(of instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
+    /// Whether a running instance must restart to match its cluster's activity stream, even outside its window.
+    func isActivityUrgent(for instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
         guard instance.activity != cluster.activity(of: instance) else { return false }
         // If the stream has already ended, restart immediately.
         guard let stream = cluster.activity else { return true }
         // An instance from `borealis instance add` would be missing from a stream that counts as started.
-        if stream.isWanted, stream.isStarted { return true }
-        return stream.isUrgent || TimeWindow(instance.maintenanceWindow)?.contains(.now) == true
+        return stream.isUrgent || stream.isWanted && stream.isStarted
     }
 
     /// Marks a cluster's stream as started or stopped once all instances have switched.

@@ -200,15 +200,29 @@ extension Reconciler {
 
     /// Applies an instance's pending class in its maintenance window. An activity stream may force an earlier restart.
     private func beginMaintenance(of instance: InstanceRecord, _ cluster: ClusterRecord) async throws -> Bool {
-        let isClassDue =
-            instance.pendingClass != nil && TimeWindow(instance.maintenanceWindow)?.contains(.now) == true
-        guard cluster.status == .available, isClassDue || isActivityDue(of: instance, in: cluster) else { return false }
+        let isDue = awaitsMaintenance(instance, in: cluster) && hasTurn(instance, in: cluster)
+        guard cluster.status == .available, isDue || isActivityUrgent(for: instance, in: cluster) else { return false }
+        let isClassDue = isDue && instance.pendingClass != nil
         try await settle(instance, isClassDue ? .modifying : .rebooting, isClassDue ? .classChanging : nil) {
             $0.instanceClass = $0.pendingClass ?? $0.instanceClass
             $0.pendingClass = nil
             $0.generation += 1
         }
         return true
+    }
+
+    /// Whether an instance's window is open, and a change waits for it.
+    private func awaitsMaintenance(_ instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
+        (instance.pendingClass != nil || instance.activity != cluster.activity(of: instance))
+            && TimeWindow(instance.maintenanceWindow)?.contains(.now) == true
+    }
+
+    /// Instances that share a window restart one at a time, so that the others keep serving. The writer goes last,
+    /// because all readers restart if it comes back with a higher `max_connections`.
+    private func hasTurn(_ instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
+        let others = others(of: instance).filter { $0.isZoneDown != true }
+        guard !others.contains(where: \.status.isComingUp) else { return false }
+        return !isWriter(instance, cluster) || !others.contains { $0.isUsable && awaitsMaintenance($0, in: cluster) }
     }
 
     /// Marks an instance `incompatibleParameters` if its engine has kept exiting since it got new settings.
