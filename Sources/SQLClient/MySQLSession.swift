@@ -21,7 +21,8 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private let server: SQLServer
     private let login: SQLLogin
     private let stream: ServerStream
-    private let connectionID: UInt32
+    /// The name of a lock that the session holds. Unlike its ID, it means no other session after a failover.
+    private let name = "borealis-\(UInt64.random(in: .min ... .max))"
     private var buffer: ByteBuffer
     private var reader = MySQLPayloadReader(limit: MySQLSession.payloadBytesMax)
     /// Whether the server has rolled the transaction back. Unlike PostgreSQL, it still executes later statements.
@@ -30,22 +31,19 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     init(_ server: SQLServer, _ login: SQLLogin) throws {
         let stream = try ServerStream(to: server)
         var buffer = ByteBuffer()
-        connectionID = try Self.logIn(login, stream, &buffer)
+        try Self.logIn(login, stream, &buffer)
         self.server = server
         self.login = login
         self.stream = stream
         self.buffer = buffer
         defer { stream.beginStatements() }
-        try command(Self.settings)
+        try command("\(Self.settings), @borealis = GET_LOCK('\(name)', 0)")
         guard let database = login.database else { return }
         try send(.initDatabase) { $0.writeString(database) }
         _ = try answer()
     }
 
-    /// Returns the connection id.
-    private static func logIn(
-        _ login: SQLLogin, _ stream: ServerStream, _ buffer: inout ByteBuffer
-    ) throws -> UInt32 {
+    private static func logIn(_ login: SQLLogin, _ stream: ServerStream, _ buffer: inout ByteBuffer) throws {
         // Have UPDATE report matched rows, as AWS's Data API does.
         var machine = MySQLBackendLogin(
             credentials: BackendCredentials(user: login.user, password: login.password), tls: .verifyFull,
@@ -58,7 +56,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
                 try stream.write(request)
                 try stream.startTLS()
                 try stream.write(machine.encryptedNow())
-            case .ready(let session, _): return session.connectionID
+            case .ready: return
             case .fail(let error): throw failure(error)
             }
         }
@@ -113,7 +111,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     func end() {
         // The server would not notice a disconnect until the statement finishes.
         if let other = try? MySQLSession(server, login) {
-            try? other.command("KILL \(connectionID)")
+            try? other.command("KILL IS_USED_LOCK('\(name)')")
             other.close()
         }
         stream.end()
