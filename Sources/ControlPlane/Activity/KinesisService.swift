@@ -161,10 +161,8 @@ struct KinesisService: AWSService {
             guard let given = input.string("StartingSequenceNumber").flatMap({ Int($0) }), given <= highest else {
                 throw fault("InvalidArgumentException", "StartingSequenceNumber is not valid for this stream.")
             }
-            let page = try await Blocking.run { try store.read(name, from: given, count: 1) }
-            // A record that has been trimmed, or is on another machine, need not be skipped.
             let isAfter = input.string("ShardIteratorType") == "AFTER_SEQUENCE_NUMBER"
-            number = isAfter && page.records.first?.number == given ? page.next : given
+            number = isAfter ? try await Blocking.run { try store.number(after: given, in: name) } : given
         default: throw fault("InvalidArgumentException", "The ShardIteratorType is not valid.")
         }
         return ["ShardIterator": .string(try Iterator(stream: name, number: number).text(box))]

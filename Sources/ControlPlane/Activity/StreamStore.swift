@@ -207,6 +207,12 @@ package final class StreamStore: Sendable {
             data: fields[2])
     }
 
+    /// Where to read on after a record. One that has been trimmed, or is on another machine, need not be skipped.
+    func number(after number: Int, in stream: String) throws -> Int {
+        let page = try read(stream, from: number, count: 1)
+        return page.records.first?.number == number ? page.next : number
+    }
+
     /// The sequence number of the first record that arrived at or after `moment`.
     package func number(at moment: Date, in stream: String) throws -> Int {
         let parts = try parts(of: stream)
