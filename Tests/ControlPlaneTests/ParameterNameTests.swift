@@ -74,9 +74,11 @@ import Testing
             throw CancellationError()
         }
         _ = try await fixture.perform("ModifyDBParameterGroup", change)
-        while await plane.configuredSettings["i"].map({ $0["timezone"] != nil }) ?? true {
-            try await fixture.reconcile(plane, for: .milliseconds(50))
+        try await fixture.reconcile(plane) { state in
+            state.parameterGroups.values.allSatisfy(\.values.isEmpty)
+                && state.instances["i"]?.applied?.unconfirmed == nil
         }
+        #expect(try #require(await plane.configuredSettings["i"])["timezone"] == nil)
     }
 
     @Test(.mustEnd) func `a paused instance gets a dynamic parameter before it resumes`() async throws {
