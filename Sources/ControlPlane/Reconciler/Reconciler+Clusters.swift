@@ -80,7 +80,9 @@ extension Reconciler {
             try await dropPassword(of: cluster)
         // The change goes on. But that status refuses snapshots, failovers, and another password.
         case .resettingMasterCredentials where cluster.isPasswordOverdue: try await settle(cluster, .available)
-        case .resettingMasterCredentials: try await resetPassword(of: cluster, members, found)
+        case .resettingMasterCredentials,
+            .available where cluster.isPasswordAsked:
+            try await resetPassword(of: cluster, members, found)
         case .available where cluster.password != nil: try await changePassword(of: cluster, members, found)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available)
