@@ -29,8 +29,8 @@ final class Backups: Sendable {
     private static let firstAfter: Duration = .seconds(60)
     /// How many scheduled backups run at once. A storage process keeps sixteen exports, and also needs them for repairs.
     private static let atOnce = 4
-    /// After this long a backup begins without a turn, because those under way may take hours.
-    private static let turnSeconds = 60
+    /// After this long a backup goes on without its turn, because it may take hours.
+    private static let turnTime: Duration = .seconds(30)
     private static let pauseAfterFailure: Duration = .seconds(20)
     /// When a backup that stores nothing is reported. A hanging store takes half an hour to fail it.
     private static let stallTime: Duration = .seconds(300)
@@ -185,21 +185,34 @@ final class Backups: Sendable {
         let sources = try setup.metadata.clusters().map { try setup.metadata.onLastWrittenVolume($0) }
         for cluster in sources where cluster.state == .available && cluster.backupDays > 0 {
             let end = ends[cluster.volume]
-            let isDue = state.withLock { state in
+            let (isDue, isScheduled) = state.withLock { state in
                 var volume = state.volumes[cluster.volume] ?? Volume()
                 let isDue = volume.isDue(end)
                 volume.end = end ?? volume.end
                 if isDue { volume.running += 1 }
                 state.volumes[cluster.volume] = volume
-                return isDue
+                return (isDue, ContinuousClock.now >= volume.next)
             }
             guard isDue else { continue }
-            startThread("backup") { [self] in
+            let backUp: @Sendable () -> Void = { [self] in
                 bx_thread_is_background()
-                let hasTurn = turns.wait(timeout: .now() + .seconds(Self.turnSeconds)) == .success
-                defer { if hasTurn { turns.signal() } }
                 _ = try? makePoint(of: cluster, atLeast: end ?? .zero, isPinned: false)
             }
+            // One that is due for the length of its log cannot wait: the storage nodes retain only so much.
+            if isScheduled { startInTurn(backUp) } else { startThread("backup", backUp) }
+        }
+    }
+
+    private func startInTurn(_ backUp: @escaping @Sendable () -> Void) {
+        startThread("backup") { [turns] in
+            turns.wait()
+            defer { turns.signal() }
+            let hasEnded = Latch()
+            startThread("backup") {
+                backUp()
+                hasEnded.open()
+            }
+            _ = hasEnded.wait(Self.turnTime)
         }
     }
 
