@@ -110,10 +110,13 @@ public struct SegmentMachine: Sendable {
     public var complete: LSN { max(floor.lsn, min(scl, knownVDL)) }
 
     /// Headers of the durable parts that end in (`after`, `upTo`] without a hole, ascending. Cost: their number.
-    public func history(after: LSN, upTo: LSN) -> [BatchHeader] {
+    /// - Parameter isWanted: the list ends before the first part for which this is false
+    public func history(
+        after: LSN, upTo: LSN, while isWanted: (BatchHeader) -> Bool = { _ in true }
+    ) -> [BatchHeader] {
         let start = chain.partition { $0.header.end <= after }
-        return chain.suffix(from: min(start, durableCount)).prefix { $0.header.end <= upTo && isDurable($0) }.map(
-            \.header)
+        return chain.suffix(from: min(start, durableCount))
+            .prefix { $0.header.end <= upTo && isDurable($0) && isWanted($0.header) }.map(\.header)
     }
 
     /// Headers of the durable parts above the floor and ending after `after` that a read as of `at` has to see,
@@ -138,9 +141,14 @@ public struct SegmentMachine: Sendable {
     public var hasHoles: Bool { !loose.isEmpty }
 
     /// Whether the payloads beyond a hole are longer than this. Stops counting there.
-    public func hasBacklog(over bytes: Int) -> Bool {
+    public func hasBacklog(over bytes: Int) -> Bool { Self.arePayloads(of: loose, over: bytes) }
+
+    /// Like `hasBacklog`, for the payloads before any hole.
+    public func hasChain(over bytes: Int) -> Bool { Self.arePayloads(of: chain.suffix(from: 0), over: bytes) }
+
+    private static func arePayloads(of entries: some Sequence<Entry>, over bytes: Int) -> Bool {
         var sum = 0
-        return loose.contains { entry in
+        return entries.contains { entry in
             sum += Int(entry.header.payloadBytes)
             return sum > bytes
         }

@@ -23,6 +23,8 @@ final class HostedSegment: @unchecked Sendable {
     /// It has a hole while memory or the journal's disk is full, or its node came back with much log beyond one, as
     /// after a copy that filled its disk. It skips such parts until a copy succeeds or the hole closes.
     var isBacklogged = false
+    /// How many deltas beyond the limit are left from catching up, when nothing is merged.
+    var excusedDeltas = 0
     /// Where reads have found its layers damaged, and the places that were sound at a second look.
     var suspects: Set<ScrubPosition> = []
     var cleared: Set<ScrubPosition> = []

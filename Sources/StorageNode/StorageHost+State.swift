@@ -76,6 +76,9 @@ extension StorageHost {
         var removed: Set<VolumeID> = []
         var scratch: [SegmentAction] = []
 
+        /// The estimated size of these groups' tails.
+        func bytes(in groups: Set<GroupKey>) -> Int { groups.reduce(0) { $0 + (tails[$1]?.bytes ?? 0) } }
+
         /// Whether messages reach the node.
         func hears(_ node: NodeID) -> Bool { isReady(node) && !isolated.contains(node) && deviceFailure == nil }
 

@@ -160,7 +160,7 @@ package final class StorageHost: Sendable {
     /// The commit path: takes a batch's parts, flushes, answers. Blocks for the flush, and before it while too much is
     /// waiting for layers.
     package func append(_ parts: [AppendedPart], vdl: LSN, connection: UInt64) {
-        awaitLayers()
+        if let volume = parts.first?.header.volume { awaitLayers(for: volume) }
         state.withLock { state in
             for part in parts { accept(part, vdl: vdl, connection: connection, in: &state) }
         }
@@ -406,16 +406,20 @@ package final class StorageHost: Sendable {
 
     package func disconnect(_ connection: UInt64) { state.withLock { $0.sinks[connection] = nil } }
 
-    /// Holds an appender back while the layers are behind.
-    func awaitLayers() {
-        while tailBytes.load(ordering: .relaxed) > configuration.tailBytesMax,
-            !isLayeringStuck.load(ordering: .relaxed),
-            !isStopping
-        {
+    /// Holds a volume's appender back while the layers are behind.
+    func awaitLayers(for volume: VolumeID) {
+        while isCrowded(for: volume), !isLayeringStuck.load(ordering: .relaxed), !isStopping {
             let seen = layered.value
             layering.signal()
             layered.wait(seen: seen, milliseconds: 1000)
         }
+    }
+
+    private func isCrowded(for volume: VolumeID) -> Bool {
+        let bytes = tailBytes.load(ordering: .relaxed)
+        guard bytes > configuration.tailBytesMax else { return false }
+        let own = state.withLock { $0.bytes(in: $0.unlayered.filter { $0.volume == volume }) }
+        return bytes > configuration.tailBytesCeiling || own > configuration.tailBytesMax / 16
     }
 }
 

@@ -57,6 +57,8 @@ package struct StorageHostConfiguration: Sendable {
     package var layerBytes = 16 << 20
     /// Such bytes of all tails beyond which appends wait for the layers.
     package var tailBytesMax = 64 << 20
+    /// The same for volumes that hold little of it, which should not wait for another's bulk load.
+    var tailBytesCeiling: Int { tailBytesMax / 2 * 3 }
     /// Delta layers of a segment beyond which a new one waits for merging.
     package var deltasMax = 192
     /// The longest such wait, for each delta too many.

@@ -123,8 +123,9 @@ extension StorageHost {
                 for id in ids where state.isReady(id.node) {
                     // The entry of a part that is known to be damaged stays in place.
                     guard let segment = state.segments[id], segment.machine.lost.isEmpty else { continue }
-                    // So does a long backlog, which may be gigabytes and is obsolete after the copy.
-                    if segment.isCopying, segment.machine.hasBacklog(over: configuration.tailBytesMax) { continue }
+                    // So does the log that arrived during a copy. It may be gigabytes, and will soon be in layers.
+                    let (machine, most) = (segment.machine, configuration.tailBytesMax)
+                    if segment.isCopying, machine.hasBacklog(over: most) || machine.hasChain(over: most) { continue }
                     idle.note(segment)
                 }
                 return idle

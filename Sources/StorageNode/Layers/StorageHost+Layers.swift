@@ -114,9 +114,7 @@ extension StorageHost {
     }
 
     /// The estimated size in bytes of the parts not yet in layers.
-    package var bytesHeld: Int {
-        state.withLock { state in state.unlayered.reduce(0) { sum, key in sum + (state.tails[key]?.bytes ?? 0) } }
-    }
+    package var bytesHeld: Int { state.withLock { $0.bytes(in: $0.unlayered) } }
 
     func settledSegment(_ id: SegmentID) -> HostedSegment? { state.withLock { $0.settledSegment(id) } }
 
@@ -154,7 +152,8 @@ extension StorageHost {
             guard let segment = settledSegment(key.segment(on: node)), segment.layers.layeredLSN == start else {
                 continue
             }
-            shared = shared ?? attemptCut(of: segment) { try draftLayer(segment, upTo: limit) }
+            var reader = PayloadReader(of: segment.id, aheadBytesMax: 0)
+            shared = shared ?? attemptCut(of: segment) { try draftLayer(segment, upTo: limit, &reader) }
             guard let draft = shared, draft.end <= state.withLock({ _ in segment.machine.complete }) else { continue }
             writers.enter()
             let write: @Sendable () -> Void = { [self] in
@@ -180,7 +179,7 @@ extension StorageHost {
     }
 
     /// Makes a draft durable in the segment's layers. Returns whether the segment advanced.
-    func cutLayer(_ segment: HostedSegment, _ draft: LayerDraft) throws -> Bool {
+    private func cutLayer(_ segment: HostedSegment, _ draft: LayerDraft) throws -> Bool {
         // A copy from a peer may have moved the layers on since the draft was made.
         do { try segment.layers.cut(draft) } catch LayerStoreError.brokenChain { return false }
         return state.withLock { state in
@@ -190,30 +189,44 @@ extension StorageHost {
         }
     }
 
+    /// Cuts the next layer of a segment that is out of service. Returns whether it advanced.
+    func cutAlone(_ segment: HostedSegment, _ reader: inout PayloadReader) throws -> Bool {
+        try draftLayer(segment, &reader).map { try cutLayer(segment, $0) } ?? false
+    }
+
     /// The next layer's worth of the segment's history; nil if there is none.
     /// - Parameter limit: where another node's layers end. A draft that reaches it may be empty.
-    func draftLayer(_ segment: HostedSegment, upTo limit: LSN? = nil) throws -> LayerDraft? {
+    private func draftLayer(
+        _ segment: HostedSegment, upTo limit: LSN? = nil, _ reader: inout PayloadReader
+    ) throws -> LayerDraft? {
         let (history, upTo) = state.withLock { state -> ([BatchHeader], LSN) in
             let complete = min(segment.machine.complete, limit ?? LSN(.max))
-            let all = segment.machine.history(after: segment.machine.floor.lsn, upTo: complete)
-            var bytes = 0
-            let history = all.prefix { header in
-                defer { bytes += segment.tail.weight(of: header) }
-                return bytes < configuration.layerBytes
+            var (bytes, hasMore) = (0, false)
+            // A backlog may have millions of parts, and commits wait for this lock.
+            let history = segment.machine.history(after: segment.machine.floor.lsn, upTo: complete) { header in
+                hasMore = bytes >= configuration.layerBytes
+                bytes += segment.tail.weight(of: header)
+                return !hasMore
             }
-            return (Array(history), history.count == all.count ? complete : history.last?.end ?? .zero)
+            return (history, hasMore ? history.last?.end ?? .zero : complete)
         }
-        guard !history.isEmpty || upTo == limit, let batches = try open(history, of: segment) else { return nil }
+        guard !history.isEmpty || upTo == limit, let batches = try open(history, of: segment, &reader) else {
+            return nil
+        }
         return try segment.layers.draft(batches: batches, upTo: upTo)
     }
 
     /// - Throws: if the journal cannot be read now, which does not mean that its contents are lost
-    private func open(_ history: [BatchHeader], of segment: HostedSegment) throws -> [(BatchHeader, ByteBuffer)]? {
+    private func open(
+        _ history: [BatchHeader], of segment: HostedSegment, _ reader: inout PayloadReader
+    ) throws -> [(BatchHeader, ByteBuffer)]? {
         let id = segment.id
         var journaled: [BatchHeader: ByteBuffer]?
         /// Payloads are not kept in memory for a segment that is being copied.
         func reopen(_ header: BatchHeader) throws -> ByteBuffer? {
-            let payloads = try journaled ?? readPayloads(of: history, id)
+            let payloads =
+                try journaled
+                ?? reader.payloads(of: history) { end in device.withLock { $0.journal.extents(of: id, from: end) } }
             journaled = payloads
             return payloads[header].flatMap { segment.tail.open($0, header) }
         }
@@ -233,29 +246,6 @@ extension StorageHost {
             batches.append((header, plain))
         }
         return batches
-    }
-
-    /// Reads the payloads of a segment's parts from the journal, omitting any not found. `parts` must be in order.
-    private func readPayloads(
-        of parts: [BatchHeader], _ id: SegmentID
-    ) throws(StorageFailure) -> [BatchHeader: ByteBuffer] {
-        guard let first = parts.first?.end else { return [:] }
-        var missing = Set(parts)
-        var found: [BatchHeader: ByteBuffer] = [:]
-        func look() throws(StorageFailure) {
-            for extent in device.withLock({ $0.journal.extents(of: id, from: first) }) where !missing.isEmpty {
-                try Journal.read(extent) { entry in
-                    guard entry.segment == id, case .batch(let header, _) = entry.record,
-                        missing.remove(header) != nil
-                    else { return }
-                    found[header] = entry.detached.payload
-                }
-            }
-        }
-        try look()
-        // If a file was recycled meanwhile, its live entries were copied to a later one.
-        if !missing.isEmpty { try look() }
-        return found
     }
 
     /// Forgets payloads that the local members of the group have in layers. A member that needs a copy, is replaying

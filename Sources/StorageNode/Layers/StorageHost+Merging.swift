@@ -70,16 +70,21 @@ extension StorageHost {
             state.nodes.filter(state.hears).compactMap { state.settledSegment(key.segment(on: $0)) }
                 .filter { !$0.machine.hasHoles }
         }
-        let excesses = growing.map { $0.layers.statistics.deltas - configuration.deltasMax }
-        guard excesses.contains(where: { $0 > 0 }) else { return }
+        let excesses = growing.map { (segment: $0, count: excessDeltas(of: $0)) }
         let seen = mergeStepEnded.value
-        let isMerging = state.withLock { state in
-            state.overgrown = key
-            return !state.inMergeStep.isEmpty
+        let excess = state.withLock { state -> Int in
+            for (segment, count) in excesses { segment.excusedDeltas = min(segment.excusedDeltas, count) }
+            if excesses.contains(where: { $0.count > 0 }) { state.overgrown = key }
+            guard !state.inMergeStep.isEmpty else { return 0 }
+            // A node that has just caught up is merged first. But a long delay would only make it fall behind again.
+            return excesses.map { $0.count - $0.segment.excusedDeltas }.min() ?? 0
         }
-        // A node that has just caught up has far more layers than the others. It is merged first, but delays no commit.
-        guard isMerging, let excess = excesses.min(), excess > 0 else { return }
+        guard excess > 0 else { return }
         mergeStepEnded.wait(seen: seen, milliseconds: Int32(clamping: excess * configuration.delayMillisecondsPerDelta))
+    }
+
+    func excessDeltas(of segment: HostedSegment) -> Int {
+        max(0, segment.layers.statistics.deltas - configuration.deltasMax)
     }
 
     /// Waits until no merge step uses a segment that has been taken out of service. Later steps skip it.
@@ -123,7 +128,7 @@ extension StorageHost {
         let margin = 4 << 20
         func fits(_ bytes: Int) -> Bool { free > (bytes + margin) * nodes.count }
         // The first test spares the lock.
-        return fits(configuration.tailBytesMax) || fits(bytesHeld)
+        return fits(configuration.tailBytesCeiling) || fits(bytesHeld)
     }
 
     /// One merge step, for a segment and those of its peers that are in service.

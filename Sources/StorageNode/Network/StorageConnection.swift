@@ -45,7 +45,7 @@ final class StorageConnection {
                 connect()
             case .append(let nodes, let header, let vdl, let membership, let payload):
                 guard let driver, payload.checksum == header.payloadCRC else { continue }
-                if !hasParts { host.awaitLayers() }
+                if !hasParts { host.awaitLayers(for: header.volume) }
                 hasParts = true
                 host.take(
                     .init(header: header, payload: payload.compacted, membership: membership, nodes: nodes), vdl: vdl,

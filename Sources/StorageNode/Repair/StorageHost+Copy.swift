@@ -72,7 +72,10 @@ extension StorageHost {
         }
         awaitMergeStep(of: id)
         // The parts before the hole would pin the journal for the whole copy. A failure here is no reason not to copy.
-        while !isRepair, let draft = try? draftLayer(segment), (try? cutLayer(segment, draft)) == true {}
+        if !isRepair {
+            var reader = PayloadReader(of: id)
+            while (try? cutAlone(segment, &reader)) == true {}
+        }
         let own = state.withLock { _ in segment.machine.floor }
         func layers(upTo lsn: LSN) throws -> ByteBuffer {
             try ask(.layers(volume: id.volume, group: id.group, node: node, atLeast: lsn), of: node)
@@ -124,18 +127,20 @@ extension StorageHost {
     ///
     /// - Parameter patience: how many times to wait for missing parts or a VDL update, which may still be in flight
     private func endCopy(of segment: HostedSegment, patience: Int = 20) throws {
-        var patience = patience
+        var (patience, reader) = (patience, PayloadReader(of: segment.id))
         while true {
             settle()
             // This waits for a flush under way as well: the new floor is in force only after it.
             recycleJournal()
+            let excess = excessDeltas(of: segment)
             let isBehind = state.withLock { _ in
+                segment.excusedDeltas = excess
                 // The floor may stay below the tail's drop point forever, if there is no part in between.
                 segment.isCopying = patience > 0 && !segment.isReleased && segment.mayLackPayloads
                 return segment.isCopying
             }
             guard isBehind, !isStopping else { return }
-            if let draft = try draftLayer(segment), try cutLayer(segment, draft) { continue }
+            if try cutAlone(segment, &reader) { continue }
             patience -= 1
             usleep(100_000)
         }

@@ -372,6 +372,29 @@ import VolumeModel
         }
     }
 
+    @Test func `payloads are read back with one search for each file`() throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            // Gossip has brought part 3 late.
+            for numbers: [UInt8] in [[1, 2, 4, 5], [3, 6]] {
+                try journal.rotate(checkpoint: [])
+                try journal.append(numbers.map(Self.entry))
+            }
+            var (reader, searches) = (PayloadReader(of: Self.segment), [LSN]())
+            for numbers: [UInt8] in [[1], [2], [3, 4], [5, 6]] {
+                let parts = numbers.compactMap {
+                    if case .batch(let header, _) = Self.entry($0).record { header } else { nil }
+                }
+                let found = try reader.payloads(of: parts) { end in
+                    searches.append(end)
+                    return journal.extents(of: Self.segment, from: end)
+                }
+                #expect(parts.map { found[$0] } == numbers.map(Self.payload))
+            }
+            #expect(searches == [LSN(200), LSN(400)])
+        }
+    }
+
     @Test func `an audit of a live journal finds intact batches and ignores recycled files`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)

@@ -36,6 +36,14 @@ private typealias F = HostFixture
         }
     }
 
+    private static func hangingCut(_ isCutting: Latch, until mayGoOn: Latch) -> LayerStore.StepHook {
+        { step in
+            guard step == .layerCreated, F.isOnThread("layers") else { return }
+            isCutting.open()
+            _ = mayGoOn.wait(.seconds(60))
+        }
+    }
+
     /// Enough to trigger a merge.
     private static let parts = 30
 
@@ -193,12 +201,7 @@ private typealias F = HostFixture
 
     @Test func `appends wait when a cut hangs and memory is full`() throws {
         let (isCutting, mayGoOn) = (Latch(), Latch())
-        @Sendable func hang(_ step: StoreStep) {
-            guard step == .layerCreated, F.isOnThread("layers") else { return }
-            isCutting.open()
-            _ = mayGoOn.wait(.seconds(60))
-        }
-        try F.run(tailBytesMax: 16 << 10, onLayerStep: hang) { fixture in
+        try F.run(tailBytesMax: 16 << 10, onLayerStep: Self.hangingCut(isCutting, until: mayGoOn)) { fixture in
             defer { mayGoOn.open() }
             fixture.install([F.a1], on: F.a1)
             let first = try fixture.append(1, after: .zero, to: [F.a1])
@@ -218,6 +221,29 @@ private typealias F = HostFixture
             mayStop.open()
             mayGoOn.open()
             #expect(hasStopped.wait(.seconds(30)))
+        }
+    }
+
+    @Test func `a volume that holds little does not wait for another's layers`() throws {
+        let (isCutting, mayGoOn) = (Latch(), Latch())
+        let most = 64 << 10
+        try F.run(tailBytesMax: most, onLayerStep: Self.hangingCut(isCutting, until: mayGoOn)) { busy in
+            defer { mayGoOn.open() }
+            let quiet = busy.about(volume: 2)
+            for fixture in [busy, quiet] { fixture.install([F.a1], on: F.a1) }
+            var end = try busy.append(1, after: .zero, to: [F.a1])
+            try #require(isCutting.wait(.seconds(30)))
+            while busy.host.bytesHeld <= most { end = try busy.append(after: end, to: [F.a1]) }
+            let isDone = Latch()
+            Thread.detachNewThread {
+                // Long enough for several ticks, which tell appenders that memory is full.
+                var end = LSN.zero
+                for _ in 0..<10 where !mayGoOn.wait(.milliseconds(50)) {
+                    end = (try? quiet.append(after: end, to: [F.a1])) ?? end
+                }
+                isDone.open()
+            }
+            #expect(isDone.wait(.seconds(30)))
         }
     }
 

@@ -298,6 +298,33 @@ private typealias F = HostFixture
         }
     }
 
+    /// merge: | a1's first step .................................................................. |
+    /// a1:    | one layer too many |                 | is cut off
+    /// a2:    | is down .......... | copies them all |            | cuts another
+    @Test func `the layers that a node gains by catching up do not delay it`() throws {
+        let (isMerging, mayGoOn) = (Latch(), Latch())
+        @Sendable func hold(_ step: StoreStep) {
+            guard step == .layerCreated, F.isOnThread("merge") else { return }
+            isMerging.open()
+            _ = mayGoOn.wait(.seconds(300))
+        }
+        let most = 60
+        try F.run(deltasMax: most, delayMillisecondsPerDelta: 300_000, onLayerStep: hold) { fixture in
+            defer { mayGoOn.open() }
+            for node in F.both { fixture.install(F.both, on: node) }
+            try fixture.host.inject(.killNode(F.a2))
+            var end = try fixture.append(most + 1, after: .zero, to: [F.a1])
+            try #require(isMerging.wait(.seconds(30)))
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value && fixture.host.bytesHeld == 0 }
+            try fixture.host.inject(.startNode(F.a2))
+            _ = try content(of: F.a2, at: end, in: fixture)
+            try #require(fixture.segment(of: F.a2)?.layers == most + 1)
+            try fixture.host.inject(.isolate([F.a1]))
+            end = try fixture.append(1, after: end, to: [F.a2])
+            try fixture.wait { fixture.segment(of: F.a2)?.layered == end.value }
+        }
+    }
+
     @Test func `copies that keep failing at the peer do not pin the journal`() throws {
         let isFailing = Atomic(true)
         @Sendable func fail(_ step: StoreStep) throws {

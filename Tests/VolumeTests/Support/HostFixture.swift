@@ -26,7 +26,8 @@ struct HostFixture {
     let host: StorageHost
     let directory: String
     private let connection: UInt64
-    /// The group that the helpers operate on.
+    /// The volume and group that the helpers operate on.
+    var volume = Self.volume
     var group = GroupID(1)
 
     static func run(
@@ -66,8 +67,15 @@ struct HostFixture {
         return other
     }
 
+    /// A fixture for another volume on the same host.
+    func about(volume: UInt64) -> HostFixture {
+        var other = self
+        other.volume = VolumeID(volume)
+        return other
+    }
+
     func tell(_ node: NodeID, _ message: SegmentMessage, create: Bool = false) {
-        let id = SegmentID(volume: Self.volume, group: group, node: node)
+        let id = SegmentID(volume: volume, group: group, node: node)
         host.deliver(message, to: id, from: .driver(connection), payload: nil, create: create)
     }
 
@@ -105,7 +113,7 @@ struct HostFixture {
         var encoder = RecordEncoder(reusing: ByteBuffer())
         let end = Self.write(&encoder, at: start)
         var header = BatchHeader(
-            volume: Self.volume, group: group, epoch: .none, membershipEpoch: MembershipEpoch(membership),
+            volume: volume, group: group, epoch: .none, membershipEpoch: MembershipEpoch(membership),
             start: start, end: end, previous: previous, participants: participants)
         let payload = PartSealer(group: group, dataKey: Self.key).seal(encoder.buffer, header)
         header.payloadBytes = UInt32(payload.readableBytes)
@@ -132,7 +140,7 @@ struct HostFixture {
     }
 
     /// Where a node has the group's layers.
-    func layers(of node: NodeID) -> String { "\(directory)/\(node)/\(Self.volume)/\(group)" }
+    func layers(of node: NodeID) -> String { "\(directory)/\(node)/\(volume)/\(group)" }
 
     /// Flips a bit in the header of one of a node's layers.
     func damageLayer(of node: NodeID) throws {
@@ -146,7 +154,7 @@ struct HostFixture {
     }
 
     func segment(of node: NodeID) -> NodeStatus.Segment? {
-        host.status().first { $0.node == node }?.segments.first { $0.group == group.value }
+        host.status().first { $0.node == node }?.segments.first { $0.volume == "\(volume)" && $0.group == group.value }
     }
 
     /// Waits for the host's background work to satisfy a condition.
