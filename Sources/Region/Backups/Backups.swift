@@ -27,7 +27,7 @@ final class Backups: Sendable {
     static let historyBytes = 4 * logBytesMax
     /// Delays the first backup, so that it does not compete with cluster creation or region startup.
     private static let firstAfter: Duration = .seconds(60)
-    /// How many scheduled backups run at once. A storage process keeps sixteen exports, and also needs them for repairs.
+    /// How many scheduled backups run at once. A storage process keeps sixteen exports, some of them for repairs.
     private static let atOnce = 4
     /// After this long a backup goes on without its turn, because it may take hours.
     private static let turnTime: Duration = .seconds(30)
