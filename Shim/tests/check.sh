@@ -185,6 +185,10 @@ test_glitches() { # each system call of glitches.c fails in turn
         (cd "$work/glitches" &&
             mirror nobody glitches --attach holes --mirror "$work/glitches.mirror" --local '*.tmp' -- "$@") 2>&1
     }
+    # The kernel returns what precedes a page that it cannot read.
+    on_cold strace -qq -o /dev/null -P "$work/glitches/read" --inject=pread64,preadv2:retval=4096:when=1 \
+        dd if=read of=page.tmp bs=8192 count=1 &&
+        cmp -n 8192 "$work/cold.mirror/tree/read" "$work/glitches/page.tmp" || return 1
     traced() { # options of strace ...
         on_cold sh -c 'exec strace -qq -y -o "$0" "$@" <input >output' "$work/trace/calls" "$@" "$out/glitches"
     }
@@ -208,10 +212,7 @@ test_glitches() { # each system call of glitches.c fails in turn
             status=1
         done <"$work/turns"
     done
-    # The kernel returns what precedes a page that it cannot read.
-    on_cold strace -qq -o /dev/null -P "$work/glitches/read" --inject=pread64,preadv2:retval=4096:when=1 \
-        dd if=read of=page.tmp bs=8192 count=1 &&
-        cmp -n 8192 "$work/cold.mirror/tree/read" "$work/glitches/page.tmp" && return $status
+    return $status
 }
 
 test_ext4() ( # where a write that does not complete can leave zeros in a hole

@@ -136,9 +136,10 @@ static void change_names(void) {
     put(fd, 12);
     RETRY(renameat(inner, "at", inner, "other") == 0);
 
-    // The blocks of an open file that are still absent are lost with its name.
+    // The blocks of an open file that are still absent are lost with its name, once the driver has seen that.
     fd = opened("removed", O_RDONLY);
     RETRY(unlink("removed") == 0);
+    RETRY(fsync(inner) == 0);
     MUST(read(fd, found, PART) < 0 || memcmp(found, pattern, PART) == 0);
 
     RETRY(rename("moved", "moved.tmp") == 0);

@@ -177,6 +177,7 @@ static struct {
     uint64_t id;
     int fd;
 } cache[512];
+static uint64_t last_removed;
 
 static int object(uint64_t id) {
     size_t at = id % 512;
@@ -267,6 +268,7 @@ static void apply(const bx_entry *e) {
                 cache[e->file % 512].id = 0;
             }
             unlinkat(object_fd, name, 0);
+            last_removed = e->file;
         }
         if (unlinkat(tree_fd, body, 0) != 0) problem("unlink %s: %s", body, strerror(errno));
         break;
@@ -337,7 +339,9 @@ static bool serve(void) {
         any = true;
         memset(data, 0, fetches[i].length);
         if (fd < 0 || pread(fd, data, fetches[i].length, (off_t)fetches[i].offset) < 0) {
-            problem("fetch of unknown file %llu", (unsigned long long)fetches[i].file);
+            // A shim that could not mark a file as removed still asks for its blocks. The driver refuses too.
+            if (fetches[i].file != last_removed)
+                problem("fetch of unknown file %llu", (unsigned long long)fetches[i].file);
             fetches[i].error = EIO;
             __atomic_store_n(&fetches[i].state, BX_FETCH_ERROR, __ATOMIC_SEQ_CST);
         } else {
