@@ -14,9 +14,9 @@ final class HostedSegment: @unchecked Sendable {
     var machine: SegmentMachine
     let layers: LayerStore
     let tail: GroupTail
-    /// A copy of a peer's layers, which will replace this segment's, is running or queued. The segment serves no reads,
-    /// and the group's tail is not retained for it.
-    var isCopying = false
+    /// The segment serves no reads, and the group's tail is not retained for it. Either a copy of a peer's layers is
+    /// running or queued, or it is cutting layers from parts that are only in its journal.
+    var isWithdrawn = false
     /// The segment is too far behind and is queued for a copy, which may take hours. It skips parts beyond its hole:
     /// they would count toward no commit and fill the journal, and the copied layers will contain them.
     var awaitsCopy = false
@@ -29,7 +29,7 @@ final class HostedSegment: @unchecked Sendable {
     var suspects: Set<ScrubPosition> = []
     var cleared: Set<ScrubPosition> = []
     /// The suspects are being read again.
-    var isRechecked = false
+    var isRechecking = false
     /// The end of the last part skipped.
     var passedOver = LSN.zero
     /// The host has dropped this segment, and may have replaced it with another instance.
@@ -44,8 +44,8 @@ final class HostedSegment: @unchecked Sendable {
     var lacksLayers: Bool { lacksLayers(below: machine.floor.lsn) }
     /// Needs no state lock, given a floor that was read under it.
     func lacksLayers(below floor: LSN) -> Bool { layers.layeredLSN < floor }
-    /// False if its layers are about to be replaced by a peer's.
-    var keepsItsLayers: Bool { !isCopying && !lacksLayers }
+    /// Whether its layers can be read and merged.
+    var isServing: Bool { !isWithdrawn && !lacksLayers }
 
     /// The tail may have dropped parts that are not in this segment's layers, leaving them only in the journal.
     var mayLackPayloads: Bool { machine.firstRetained.map { $0 <= tail.dropped } ?? false }
@@ -65,7 +65,7 @@ final class HostedSegment: @unchecked Sendable {
     func passesOver(_ part: BatchHeader) -> Bool {
         if isBacklogged, !machine.hasHoles { isBacklogged = false }
         // Perhaps only the writer can close a backlog's hole.
-        guard isBacklogged && part.previous > machine.scl || isCopying && awaitsCopy && machine.hasHoles else {
+        guard isBacklogged && part.previous > machine.scl || isWithdrawn && awaitsCopy && machine.hasHoles else {
             return false
         }
         passedOver = part.end

@@ -97,7 +97,7 @@ extension StorageHost {
         guard let segment = state.segments[id] else {
             throw CallFailure("\(id.node) has no \(id.group) of \(id.volume)")
         }
-        guard segment.keepsItsLayers else { throw CallFailure("\(id) is being copied from a peer") }
+        guard segment.isServing else { throw CallFailure("\(id) is being copied from a peer") }
         guard segment.machine.scl >= complete else {
             throw CallFailure("\(id) is complete only up to \(segment.machine.scl), not \(complete)")
         }

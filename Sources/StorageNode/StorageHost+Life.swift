@@ -54,7 +54,7 @@ extension StorageHost {
         server.start()
         state.withLock { $0.listeningSince = bx_monotonic_ns() }
         links.start()
-        endCopies(of: behind)
+        returnToService(inBackground: behind)
         startWork("lineage") { [self] in runLineage() }
         startWork("gossip") { [self] in runTicks() }
         startWork("layers") { [self] in runLayers() }

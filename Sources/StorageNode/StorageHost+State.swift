@@ -79,12 +79,18 @@ extension StorageHost {
         /// The estimated size of these groups' tails.
         func bytes(in groups: Set<GroupKey>) -> Int { groups.reduce(0) { $0 + (tails[$1]?.bytes ?? 0) } }
 
+        /// Queues a reply to a driver. Other nodes get none.
+        mutating func answer(_ peer: Peer, from id: SegmentID, _ reply: SegmentReply, payload: ByteBuffer? = nil) {
+            guard case .driver(let connection) = peer else { return }
+            answers.append(SegmentAnswer(driver: connection, id: id, reply: reply, payload: payload))
+        }
+
         /// Whether messages reach the node.
         func hears(_ node: NodeID) -> Bool { isReady(node) && !isolated.contains(node) && deviceFailure == nil }
 
-        /// The segment, unless its layers are about to be replaced by a peer's.
-        func settledSegment(_ id: SegmentID) -> HostedSegment? {
-            isReady(id.node) ? segments[id].flatMap { $0.keepsItsLayers ? $0 : nil } : nil
+        /// The segment, unless it is withdrawn or lacks layers.
+        func servingSegment(_ id: SegmentID) -> HostedSegment? {
+            isReady(id.node) ? segments[id].flatMap { $0.isServing ? $0 : nil } : nil
         }
 
         /// Whether the node's segments are in memory and fully replayed.

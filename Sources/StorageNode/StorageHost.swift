@@ -19,7 +19,7 @@ package import VolumeModel
 /// A message goes through three steps: under the state lock the segment's machine says what is to be done and what has
 /// to be on disk first; under the device lock everything queued is written and flushed at once, whichever thread queued
 /// it; then the machines learn what is on disk and the answers go out. A thread that finds its records flushed by
-/// another one just goes on: that is the group commit. Nothing sends while a lock is held.
+/// another one just goes on: that is the group commit. Nothing sends under the state or device lock.
 package final class StorageHost: Sendable {
     /// Receives a batch of replies for one driver.
     package typealias ReplySink = @Sendable ([SegmentAnswer]) -> Void
@@ -178,7 +178,7 @@ package final class StorageHost: Sendable {
         for node in part.nodes where state.hears(node) {
             let id = SegmentID(volume: part.header.volume, group: part.header.group, node: node)
             guard let segment = state.segments[id] else {
-                state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.noSegment)))
+                state.answer(.driver(connection), from: id, .refused(.noSegment))
                 continue
             }
             if segment.passesOver(part.header) { continue }
@@ -226,20 +226,10 @@ package final class StorageHost: Sendable {
         _ message: SegmentMessage, to id: SegmentID, from peer: Peer, payload: ByteBuffer?, in state: inout State
     ) {
         guard state.nodes.contains(id.node), state.hears(id.node) else { return }
-        guard let segment = state.segments[id] else {
-            if case .driver(let connection) = peer {
-                state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.noSegment)))
-            }
-            return
-        }
+        guard let segment = state.segments[id] else { return state.answer(peer, from: id, .refused(.noSegment)) }
         if let header = message.part {
             guard let payload, payload.readableBytes == Int(header.payloadBytes), payload.checksum == header.payloadCRC
-            else {
-                if case .driver(let connection) = peer {
-                    state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.malformed)))
-                }
-                return
-            }
+            else { return state.answer(peer, from: id, .refused(.malformed)) }
             state.keep(payload, of: header, in: segment.tail)
         }
         withMachine(segment, in: &state) { machine, actions in machine.receive(message, from: peer, into: &actions) }
@@ -284,33 +274,25 @@ package final class StorageHost: Sendable {
             } else {
                 state.queue.append(JournalEntry(segment: id, record: record))
             }
-        case .reply(let peer, let reply):
-            guard case .driver(let connection) = peer else { return }
-            state.answers.append(SegmentAnswer(driver: connection, id: id, reply: reply))
+        case .reply(let peer, let reply): state.answer(peer, from: id, reply)
         case .send(let node, let message):
             state.outbox.append(.message(from: id, to: node, message, payload: nil))
         case .sendBatch(let peer, let header):
             guard let payload = segment.tail.payload(header) else {
-                if case .driver(let connection) = peer {
-                    state.answers.append(
-                        SegmentAnswer(driver: connection, id: id, reply: .refused(.missing(header.end))))
-                }
-                // For a segment that is being copied, the payload is still in the journal.
+                state.answer(peer, from: id, .refused(.missing(header.end)))
+                // For a withdrawn segment, the payload is still in the journal.
                 guard header.end > segment.tail.dropped else { return }
                 withMachine(id, in: &state) { machine, actions in machine.corrupted(end: header.end, into: &actions) }
                 return
             }
             switch peer {
-            case .driver(let connection):
-                state.answers.append(
-                    SegmentAnswer(driver: connection, id: id, reply: .batch(header), payload: payload))
-            case .node(let node):
-                state.outbox.append(.message(from: id, to: node, .repair(header), payload: payload))
+            case .driver: state.answer(peer, from: id, .batch(header), payload: payload)
+            case .node(let node): state.outbox.append(.message(from: id, to: node, .repair(header), payload: payload))
             }
         case .discard(let header): state.releasePayload(header, of: segment)
         case .needSnapshot(let node, _):
-            guard !segment.isCopying else { return }
-            (segment.isCopying, segment.awaitsCopy) = (true, true)
+            guard !segment.isWithdrawn else { return }
+            (segment.isWithdrawn, segment.awaitsCopy) = (true, true)
             state.outbox.append(.copy(id, from: node))
         }
     }
@@ -408,14 +390,14 @@ package final class StorageHost: Sendable {
 
     /// Holds a volume's appender back while the layers are behind.
     func awaitLayers(for volume: VolumeID) {
-        while isCrowded(for: volume), !isLayeringStuck.load(ordering: .relaxed), !isStopping {
+        while mustWait(for: volume), !isLayeringStuck.load(ordering: .relaxed), !isStopping {
             let seen = layered.value
             layering.signal()
             layered.wait(seen: seen, milliseconds: 1000)
         }
     }
 
-    private func isCrowded(for volume: VolumeID) -> Bool {
+    private func mustWait(for volume: VolumeID) -> Bool {
         let bytes = tailBytes.load(ordering: .relaxed)
         guard bytes > configuration.tailBytesMax else { return false }
         let own = state.withLock { $0.bytes(in: $0.unlayered.filter { $0.volume == volume }) }

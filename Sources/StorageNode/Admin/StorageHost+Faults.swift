@@ -40,7 +40,7 @@ extension StorageHost {
                 let reconnected = exchange(&state.isolated, with: []).filter(state.isReady)
                 return (state.down, state.withdrawSegmentsLackingPayloads(of: reconnected))
             }
-            endCopies(of: behind)
+            returnToService(inBackground: behind)
             let results = down.sorted().map { node in Result { try startNode(node) } }
             for result in results { try result.get() }
         }

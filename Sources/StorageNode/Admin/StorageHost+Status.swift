@@ -116,7 +116,7 @@ private struct SegmentGlance {
         epoch = segment.machine.tenure.epoch
         membership = segment.machine.membership
         isMember = segment.machine.isMember
-        isUnavailable = isIsolated || segment.isCopying
+        isUnavailable = isIsolated || segment.isWithdrawn
         map = segment.machine.tenure.groups
     }
 

@@ -125,7 +125,7 @@ extension StorageHost {
                     guard let segment = state.segments[id], segment.machine.lost.isEmpty else { continue }
                     // So does the log that arrived during a copy. It may be gigabytes, and will soon be in layers.
                     let (machine, most) = (segment.machine, configuration.tailBytesMax)
-                    if segment.isCopying, machine.hasBacklog(over: most) || machine.hasChain(over: most) { continue }
+                    if segment.isWithdrawn, machine.hasBacklog(over: most) || machine.hasChain(over: most) { continue }
                     idle.note(segment)
                 }
                 return idle

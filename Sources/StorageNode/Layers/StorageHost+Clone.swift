@@ -54,7 +54,7 @@ extension StorageHost {
     /// The segment, once all up to the group's last part is in its layers.
     private func layeredSegment(_ id: SegmentID, to end: LSN) throws(CallFailure) -> HostedSegment {
         for _ in 0..<Self.cutsMax {
-            guard let segment = settledSegment(id) else { throw CallFailure("\(id) is missing or being copied") }
+            guard let segment = servingSegment(id) else { throw CallFailure("\(id) is missing or being copied") }
             if segment.layers.previousEnd >= end { return segment }
             cutLayers(id.groupKey, inParallel: true)
         }

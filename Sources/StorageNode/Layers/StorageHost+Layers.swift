@@ -29,9 +29,9 @@ extension StorageHost {
             // Cutting competes with commits for the device and a CPU. Under load, let a burst of up to two layers
             // finish before the first cut.
             let due = configuration.layerBytes * (isBusy(&pace) ? 2 : 1)
-            let wasCrowded = isCrowded()
+            let wasCrowded = isNearlyFull()
             // A layer costs each node four syncs, however little is in it.
-            let large = cutSome(of: longestTails()) { $0 >= due || isCrowded() }
+            let large = cutSome(of: longestTails()) { $0 >= due || isNearlyFull() }
             let worked = large + cutSome(of: groupsInOldFiles()) { _ in true } > 0
             // Under light load, backups cut layers before any is due here.
             if hasNewLayers.exchange(false, ordering: .relaxed) {
@@ -40,7 +40,7 @@ extension StorageHost {
             }
             // What is not known to be durable cannot become a layer; only more appends bring news of the VDL.
             let isStuck = wasCrowded && !worked
-            if isStuck, isCrowded() { limitBacklogs() }
+            if isStuck, isNearlyFull() { limitBacklogs() }
             isLayeringStuck.store(isStuck, ordering: .relaxed)
             layered.signal()
             if !worked { layering.wait(seen: seen, milliseconds: 250) }
@@ -51,14 +51,14 @@ extension StorageHost {
     /// hole stays. A segment that is being copied holds no memory, and needs the new parts to end up complete.
     private func limitBacklogs() {
         state.withLock { state in
-            for segment in state.segments.values where segment.machine.hasHoles && !segment.isCopying {
+            for segment in state.segments.values where segment.machine.hasHoles && !segment.isWithdrawn {
                 segment.isBacklogged = true
             }
         }
     }
 
     /// Whether appenders will soon wait for layers. Many groups can fill the memory while none has a layer's worth.
-    private func isCrowded() -> Bool { noteBytesHeld() > configuration.tailBytesMax / 4 * 3 }
+    private func isNearlyFull() -> Bool { noteBytesHeld() > configuration.tailBytesMax / 4 * 3 }
 
     /// Cuts a layer of each group in turn, until one is not due.
     /// - Parameter isDue: given the weight of a group's tail
@@ -68,7 +68,7 @@ extension StorageHost {
         for key in keys where cuts < Self.cutsInARow {
             guard isDue(state.withLock { $0.tails[key]?.bytes ?? 0 }) else { break }
             awaitMerging(of: key)
-            guard cutLayers(key, inParallel: isCrowded()) else { continue }
+            guard cutLayers(key, inParallel: isNearlyFull()) else { continue }
             cuts += 1
             noteBytesHeld()
             layered.signal()
@@ -102,7 +102,9 @@ extension StorageHost {
         guard !ends.isEmpty else { return [] }
         return state.withLock { state in
             let held = ends.filter { id, end in
-                guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return false }
+                guard state.isReady(id.node), let segment = state.segments[id], !segment.isWithdrawn else {
+                    return false
+                }
                 return segment.machine.firstRetained.map { $0 <= min(end, segment.machine.complete) } ?? false
             }
             return Set(held.keys.map { $0.groupKey })
@@ -116,7 +118,7 @@ extension StorageHost {
     /// The estimated size in bytes of the parts not yet in layers.
     package var bytesHeld: Int { state.withLock { $0.bytes(in: $0.unlayered) } }
 
-    func settledSegment(_ id: SegmentID) -> HostedSegment? { state.withLock { $0.settledSegment(id) } }
+    func servingSegment(_ id: SegmentID) -> HostedSegment? { state.withLock { $0.servingSegment(id) } }
 
     /// Cuts the group's next layer on each node. Returns false if none advanced.
     ///
@@ -129,7 +131,7 @@ extension StorageHost {
     func cutLayers(_ key: GroupKey, inParallel: Bool = false) -> Bool {
         guard let tail = state.withLock({ $0.tails[key] }) else { return false }
         let advanced = tail.cutting.withLock { _ in
-            let starts = Set(nodes.compactMap { settledSegment(key.segment(on: $0))?.layers.layeredLSN }).sorted()
+            let starts = Set(nodes.compactMap { servingSegment(key.segment(on: $0))?.layers.layeredLSN }).sorted()
             let cuts = starts.map { start in
                 cutLayers(key, from: start, upTo: starts.first { $0 > start }, inParallel: inParallel)
             }
@@ -149,7 +151,7 @@ extension StorageHost {
         let writers = DispatchGroup()
         var shared: LayerDraft?
         for node in nodes {
-            guard let segment = settledSegment(key.segment(on: node)), segment.layers.layeredLSN == start else {
+            guard let segment = servingSegment(key.segment(on: node)), segment.layers.layeredLSN == start else {
                 continue
             }
             var reader = PayloadReader(of: segment.id, aheadBytesMax: 0)
@@ -261,7 +263,7 @@ extension StorageHost {
                 else { return nil }
                 return segment
             }
-            let settled = members.filter(\.keepsItsLayers)
+            let settled = members.filter(\.isServing)
             let ready = settled.filter { state.hears($0.id.node) }
             let floors = (ready.isEmpty ? settled : ready).map(\.machine.floor.lsn)
             guard let end = floors.min() ?? members.map(\.machine.knownVDL).min() else { return nil }

@@ -67,7 +67,7 @@ extension StorageHost {
     func awaitMerging(of key: GroupKey) {
         // A segment that is cut off or has a hole gains no layers, and would hide that the others are behind.
         let growing = state.withLock { state in
-            state.nodes.filter(state.hears).compactMap { state.settledSegment(key.segment(on: $0)) }
+            state.nodes.filter(state.hears).compactMap { state.servingSegment(key.segment(on: $0)) }
                 .filter { !$0.machine.hasHoles }
         }
         let excesses = growing.map { (segment: $0, count: excessDeltas(of: $0)) }
@@ -119,7 +119,7 @@ extension StorageHost {
         return merged
     }
 
-    private func deltas(of id: SegmentID) -> Int { settledSegment(id)?.layers.statistics.deltas ?? 0 }
+    private func deltas(of id: SegmentID) -> Int { servingSegment(id)?.layers.statistics.deltas ?? 0 }
 
     /// Whether a merge or a copy may go on. A cut that finds the disk full takes its node out, and the nodes may share
     /// one disk.
@@ -135,7 +135,7 @@ extension StorageHost {
     /// - Returns: nil if the segment is not in service, or its layers cannot be merged
     private func merge(_ id: SegmentID, with peers: [SegmentID], isWriterBusy: Bool) -> CompactionWork? {
         let segments = state.withLock { state in
-            let segments = ([id] + peers).compactMap { state.settledSegment($0) }
+            let segments = ([id] + peers).compactMap { state.servingSegment($0) }
             state.inMergeStep = segments.map(\.id)
             return segments
         }

@@ -19,7 +19,7 @@ internal import VolumeModel
 extension StorageHost {
     private static let copyBytes: UInt32 = 1 << 20
 
-    /// Queues a copy of a segment. The caller has set `isCopying`, which is cleared when the copy succeeds or fails.
+    /// Queues a copy of a segment. The caller has set `isWithdrawn`, which is cleared when the copy succeeds or fails.
     func startCopy(_ id: SegmentID, from node: NodeID, isRepair: Bool = false) {
         state.withLock { $0.copies.add(id, from: node, isRepair: isRepair) }
         copyNext()
@@ -39,7 +39,7 @@ extension StorageHost {
 
     private func copy(_ id: SegmentID, from node: NodeID) {
         // The segment may have been replaced by an instance that needs no copy.
-        guard let segment = state.withLock({ $0.segments[id].flatMap { $0.isCopying ? $0 : nil } }) else { return }
+        guard let segment = state.withLock({ $0.segments[id].flatMap { $0.isWithdrawn ? $0 : nil } }) else { return }
         do {
             try copySegment(segment, from: node)
             logger.notice("segment copied", metadata: ["segment": "\(id)", "from": "\(node)"])
@@ -52,8 +52,9 @@ extension StorageHost {
                 }
             }
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
-            try? endCopy(of: segment, patience: 1)
-            state.withLock { _ in segment.isCopying = false }
+            do { try returnToService(segment, patience: 1) } catch {
+                state.withLock { _ in segment.isWithdrawn = false }
+            }
             noteTrouble(id, segment.layers, error)
         }
     }
@@ -119,14 +120,14 @@ extension StorageHost {
                 }
             }
         }
-        try endCopy(of: segment)
+        try returnToService(segment)
     }
 
     /// Returns a segment to service, after cutting layers of the parts that were dropped from memory meanwhile and are
     /// only in its journal.
     ///
     /// - Parameter patience: how many times to wait for missing parts or a VDL update, which may still be in flight
-    private func endCopy(of segment: HostedSegment, patience: Int = 20) throws {
+    private func returnToService(_ segment: HostedSegment, patience: Int = 20) throws {
         var (patience, reader) = (patience, PayloadReader(of: segment.id))
         while true {
             settle()
@@ -136,8 +137,8 @@ extension StorageHost {
             let isBehind = state.withLock { _ in
                 segment.excusedDeltas = excess
                 // The floor may stay below the tail's drop point forever, if there is no part in between.
-                segment.isCopying = patience > 0 && !segment.isReleased && segment.mayLackPayloads
-                return segment.isCopying
+                segment.isWithdrawn = patience > 0 && !segment.isReleased && segment.mayLackPayloads
+                return segment.isWithdrawn
             }
             guard isBehind, !isStopping else { return }
             if try cutAlone(segment, &reader) { continue }
@@ -146,15 +147,15 @@ extension StorageHost {
         }
     }
 
-    /// Runs `endCopy` for segments whose parts were dropped from memory during replay. The caller has set `isCopying`.
-    func endCopies(of segments: [HostedSegment]) {
+    /// For segments whose parts were dropped from memory during replay. The caller has set `isWithdrawn`.
+    func returnToService(inBackground segments: [HostedSegment]) {
         guard !segments.isEmpty else { return }
         startWork("copy") { [self] in
             for segment in segments where !isStopping {
-                do { try endCopy(of: segment) } catch {
+                do { try returnToService(segment) } catch {
                     logger.error(
                         "segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
-                    state.withLock { _ in segment.isCopying = false }
+                    state.withLock { _ in segment.isWithdrawn = false }
                     noteTrouble(segment.id, segment.layers, error)
                 }
             }

@@ -49,7 +49,7 @@ extension StorageHost {
             let hasAdvanced = cutLayers(id.groupKey, inParallel: true)
             // The last parts may not be known to be durable yet.
             if attempt > 0, !hasAdvanced { rest(milliseconds: 20) }
-            guard let segment = settledSegment(id) ?? damagedSegment(id) else { continue }
+            guard let segment = servingSegment(id) ?? damagedSegment(id) else { continue }
             let export = segment.layers.export()
             let begun = releasingExports { state -> (UInt64, Floor)? in
                 // Layers are cut before the machine hears of it: only a moment when both agree will do.

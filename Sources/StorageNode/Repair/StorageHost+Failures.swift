@@ -145,7 +145,7 @@ extension StorageHost {
         logger.error("damaged layer; repairing from a peer", metadata: ["segment": "\(id)", "error": "\(error)"])
         state.withLock { state in
             // During a copy or a replay, the error may concern the previous layers.
-            guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return }
+            guard state.isReady(id.node), let segment = state.segments[id], !segment.isWithdrawn else { return }
             state.suspect([ScrubPosition(layer: layer, chunk: chunk ?? 0)], of: segment)
         }
     }
@@ -153,8 +153,8 @@ extension StorageHost {
     /// Reads the damaged places on a thread of its own, since that may hang. If it does, the next turn copies anyway.
     private func recheckAndRepair(_ id: SegmentID) {
         let segment = state.withLock { state -> HostedSegment? in
-            guard let segment = state.segments[id], !segment.isCopying, !segment.suspects.isEmpty else { return nil }
-            return exchange(&segment.isRechecked, with: true) ? nil : segment
+            guard let segment = state.segments[id], !segment.isWithdrawn, !segment.suspects.isEmpty else { return nil }
+            return exchange(&segment.isRechecking, with: true) ? nil : segment
         }
         guard let segment else { return repair(id) }
         startWork("recheck") { [self] in
@@ -168,7 +168,7 @@ extension StorageHost {
         let (id, suspects) = (segment.id, state.withLock { _ in segment.suspects })
         let isSound = segment.layers.recheck(suspects)
         state.withLock { state in
-            segment.isRechecked = false
+            segment.isRechecking = false
             guard isSound, state.segments[id] === segment, segment.suspects == suspects, !segment.lacksLayers,
                 suspects.isDisjoint(with: segment.cleared), state.unrepaired.remove(id) != nil
             else { return }
@@ -186,9 +186,9 @@ extension StorageHost {
                 state.unrepaired.remove(id)
                 return nil
             }
-            guard !segment.isCopying, segment.lacksLayers || !isNeededForReads(id, in: state) else { return nil }
+            guard !segment.isWithdrawn, segment.lacksLayers || !isNeededForReads(id, in: state) else { return nil }
             let peer = copyPeer(of: id, in: state)
-            segment.isCopying = peer != nil
+            segment.isWithdrawn = peer != nil
             return peer
         }
         if let peer { startCopy(id, from: peer, isRepair: true) }
@@ -199,8 +199,8 @@ extension StorageHost {
     private func isNeededForReads(_ id: SegmentID, in state: borrowing State) -> Bool {
         let others = state.nodes.filter { $0 != id.node && state.isReady($0) }
             .compactMap { state.segments[id.groupKey.segment(on: $0)] }
-        return others.contains { $0.isCopying && state.unrepaired.contains($0.id) }
-            && others.count { !$0.isCopying } < 2
+        return others.contains { $0.isWithdrawn && state.unrepaired.contains($0.id) }
+            && others.count { !$0.isWithdrawn } < 2
     }
 
     /// A node to copy a segment from, chosen at random among those that may have it.

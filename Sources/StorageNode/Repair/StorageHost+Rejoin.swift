@@ -38,7 +38,7 @@ extension StorageHost {
             settle()
             // The replay has reloaded payloads that other nodes have in layers.
             for key in state.withLock({ $0.unlayered }) { dropTail(key) }
-            endCopies(of: behind)
+            returnToService(inBackground: behind)
             try read.get()
         }
     }
@@ -103,10 +103,10 @@ extension StorageHost {
 }
 
 extension StorageHost.State {
-    /// Takes segments out of service whose payloads were dropped while their node was away. Pass them to `endCopies`.
+    /// Withdraws the segments whose payloads were dropped while their node was away. Pass them to `returnToService`.
     mutating func withdrawSegmentsLackingPayloads(of nodes: Set<NodeID>) -> [HostedSegment] {
-        let behind = segments.values.filter { nodes.contains($0.id.node) && !$0.isCopying && $0.lacksPayloads }
-        for segment in behind { segment.isCopying = true }
+        let behind = segments.values.filter { nodes.contains($0.id.node) && !$0.isWithdrawn && $0.lacksPayloads }
+        for segment in behind { segment.isWithdrawn = true }
         return behind
     }
 }

@@ -69,7 +69,7 @@ extension StorageHost {
     ///
     /// - Returns: nil if the segment is not there to be read
     private func scrub(_ id: SegmentID, from position: ScrubPosition) -> ScrubReport? {
-        guard let segment = settledSegment(id) else { return nil }
+        guard let segment = servingSegment(id) else { return nil }
         if position == ScrubPosition(), !repairManifest(of: segment) { return nil }
         let report = segment.layers.scrub(from: position, bytesMax: Self.scrubBytes)
         if let first = report.damaged.first {
