@@ -42,7 +42,8 @@ package final class VolumeDriver: Sendable {
         var awaited: [NodeID] = []
         /// Nodes whose lost connection no recovery has been told of.
         var disconnected: Set<NodeID> = []
-        var required: [GroupID: LSN] = [:]
+        /// The SCL that a node needs in order to serve a group's blocks, as of the attach or the read point.
+        var requiredSCLs: [GroupID: LSN] = [:]
         var vdl = LSN.zero
         var epoch = VolumeEpoch.none
         /// Whether this driver held the volume and found another writer's claim when it tried to reclaim it.
@@ -309,55 +310,6 @@ package final class VolumeDriver: Sendable {
             let seen = ended.value
             if let reason = core.withLock({ $0.failure }) { return reason }
             ended.wait(seen: seen, milliseconds: 1000)
-        }
-    }
-
-    // MARK: - Status
-
-    /// - Parameter isBrief: without the protection groups' members, of which a large volume has very many
-    package func status(isBrief: Bool = false) -> DriverStatus {
-        return core.withLock { core in
-            let known = isBrief ? nil : core.writer
-            let counters = core.ring?.counters
-            let end = core.writer?.end ?? core.vdl
-            var waiting = core.phase == .recovering ? core.takeoverProgress : nil
-            let now = bx_monotonic_ns()
-            // There may be no commit at all, so report only a stall that is long enough to lead to a failover.
-            if inTransportSince.load(ordering: .relaxed) < now - 2_000_000_000 {
-                waiting = "commits wait for the nodes' disks"
-            }
-            if let batch = core.inFlight.first, let writer = core.writer {
-                let behind = Set(
-                    batch.parts.flatMap { part in
-                        (writer.membership(of: part.header.group)?.nodes ?? []).filter { node in
-                            writer.undurable(group: part.header.group, node: node).contains { $0.end == batch.end }
-                        }
-                    })
-                let sizes = batch.parts.compactMap { writer.membership(of: $0.header.group)?.sets[0].count }
-                let copies = sizes.min() ?? Membership.copies
-                // Fewer than four copies right after sending is normal; say so only if it lasts.
-                if behind.count > copies - Membership.writeQuorum, now - batch.sent > 300_000_000 {
-                    waiting =
-                        "commits wait for 4 of \(copies) copies: no answer from "
-                        + behind.sorted().map(\.description).joined(separator: ", ")
-                }
-            }
-            return DriverStatus(
-                state: core.phase, waiting: core.failure ?? waiting, vdl: core.vdl.value, end: end.value,
-                epoch: core.epoch.value, groups: core.writer?.openGroups.count ?? 0,
-                records: core.builder?.records ?? 0,
-                batches: core.counters.batches, logBytes: core.counters.logBytes,
-                shippedBytes: core.counters.shippedBytes, syncs: counters?.syncs ?? 0,
-                engineWrites: counters?.writes ?? 0,
-                engineWriteBytes: counters?.writeBytes ?? 0, fetches: core.counters.fetches,
-                fetchedBytes: core.counters.fetchedBytes, ringWakes: counters?.wakes ?? 0,
-                evictedBytes: core.counters.evictedBytes, prefetchedBytes: core.counters.prefetchedBytes,
-                hintedBytes: core.counters.hintedBytes,
-                members: known.map { writer in
-                    writer.openGroups.compactMap { group in
-                        writer.membershipInForce(of: group).map { GroupMembers(group: group, $0) }
-                    }
-                })
         }
     }
 }

@@ -51,7 +51,7 @@ extension VolumeDriver {
         let required = Dictionary(uniqueKeysWithValues: recovered.groups.map { ($0.group, $0.end) })
         let namespace = try readNamespace(at: recovered.vdl, required: required, recovered: recovered)
         core.withLock { core in
-            core.required = required
+            core.requiredSCLs = required
             core.beginTenure(recovered, lal: configuration.allocationLimit)
             let filling = recovered.groups.last?.group ?? .namespace
             core.builder = BatchBuilder(
@@ -99,7 +99,7 @@ extension VolumeDriver {
         guard at <= vdl else { throw DriverError("LSN \(at) is beyond the volume's durable LSN \(vdl)") }
         let required = try ends(at: at)
         core.withLock { core in
-            core.required = required
+            core.requiredSCLs = required
             core.vdl = at
         }
         try takePin(at: at)

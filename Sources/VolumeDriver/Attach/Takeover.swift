@@ -13,13 +13,7 @@ internal import VolumeModel
 extension VolumeDriver {
     func takeReplies(milliseconds: Int32) -> [SegmentAnswer] {
         let seen = changes.value
-        func take() -> [SegmentAnswer] {
-            core.withLock { core in
-                let replies = core.replies
-                core.replies = []
-                return replies
-            }
-        }
+        func take() -> [SegmentAnswer] { core.withLock { exchange(&$0.replies, with: []) } }
         let now = take()
         if !now.isEmpty { return now }
         changes.wait(seen: seen, milliseconds: milliseconds)
@@ -38,8 +32,7 @@ extension VolumeDriver {
         }
         let held = core.withLock { $0.epoch }
         var epoch = held.next
-        let started = bx_monotonic_ns()
-        var lastProgress = started
+        var lastProgress = bx_monotonic_ns()
         func checkIsWanted() throws {
             if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
             guard goesOn() else { throw DriverError("the recovery was abandoned") }

@@ -57,7 +57,7 @@ extension VolumeDriver {
             // The volume may have been remounted at a later point in the meantime.
             guard lsn > core.vdl else { return }
             core.counterparts.createdBelow = createdBelow
-            core.required = required
+            core.requiredSCLs = required
             core.vdl = lsn
         }
         logger.debug("read point moved", metadata: ["lsn": "\(lsn)"])
@@ -70,7 +70,7 @@ extension VolumeDriver {
         return try current()
             ?? refreshing.withLock { _ in
                 if let namespace = current() { return namespace }
-                let (lsn, required) = core.withLock { ($0.vdl, $0.required) }
+                let (lsn, required) = core.withLock { ($0.vdl, $0.requiredSCLs) }
                 let namespace = try readNamespace(at: lsn, required: required, recovered: nil)
                 core.withLock { if lsn > $0.view?.lsn ?? .zero { $0.view = (lsn, namespace) } }
                 return namespace

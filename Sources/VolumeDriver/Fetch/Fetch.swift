@@ -96,7 +96,7 @@ extension VolumeDriver {
 
     private func source(of file: FileID, chunk: UInt64, _ core: inout Core) -> Source {
         let group = core.namespace?.group(of: file, chunk: chunk) ?? .namespace
-        let complete = max(core.writer?.pgcl(of: group) ?? .zero, core.required[group] ?? .zero)
+        let complete = max(core.writer?.pgcl(of: group) ?? .zero, core.requiredSCLs[group] ?? .zero)
         let nodes = core.writer?.membership(of: group)?.nodes ?? transport.nodes
         return Source(
             file: file, group: group, isFromOldView: core.view?.lsn ?? core.vdl < core.vdl, lsn: core.vdl,
