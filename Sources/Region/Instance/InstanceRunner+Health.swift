@@ -92,13 +92,13 @@ extension InstanceRunner {
 
     /// Heartbeats do not notice this, because they use a session that is already open. The exit counts as a loss.
     private func endHung(_ process: ChildProcess) {
-        logger.warning("the engine accepts no connections: killing it", metadata: ["instance": "\(role.id)"])
+        logger.warning("the engine accepts no connections: killing it")
         process.signal(SIGKILL)
     }
 
     /// After a plain `kill`, PostgreSQL refuses new sessions but waits for the open ones to end, and ours never does.
     private func completeShutdown(of process: ChildProcess) {
-        logger.warning("somebody has told the engine to shut down", metadata: ["instance": "\(role.id)"])
+        logger.warning("somebody has told the engine to shut down")
         shutDown(process)
     }
 
@@ -124,7 +124,7 @@ extension InstanceRunner {
         guard let producer = driver?.deadProducer else { return }
         logger.warning(
             "a process died during a write: restarting the engine",
-            metadata: ["instance": "\(role.id)", "pid": "\(producer)"])
+            metadata: ["pid": "\(producer)"])
         process.signal(SIGKILL)
         process.wait()
     }
@@ -135,7 +135,7 @@ extension InstanceRunner {
         // An engine that is shutting down removes its socket itself.
         guard isServing(process), let path = engine.missingSocket else { return false }
         logger.warning(
-            "a socket is gone: restarting the engine", metadata: ["instance": "\(role.id)", "path": "\(path)"])
+            "a socket is gone: restarting the engine", metadata: ["path": "\(path)"])
         shutDown(process)
         return true
     }
@@ -148,7 +148,7 @@ extension InstanceRunner {
             guard process.poll() == nil, let text = weakness() else { continue }
             logger.warning(
                 "durability was turned off or cannot be checked: restarting the engine with its configured settings",
-                metadata: ["instance": "\(role.id)", "found": "\(text)"])
+                metadata: ["found": "\(text)"])
             // A clean shutdown makes everything durable that was acknowledged until now.
             shutDown(process)
             process.wait()

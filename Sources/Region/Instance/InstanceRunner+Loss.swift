@@ -50,7 +50,7 @@ extension InstanceRunner {
         let limit = Duration.milliseconds(FailoverPolicy.silenceLimitMilliseconds / 2)
         guard role.part == .writer, attaching > limit else { return }
         let text = "waiting for the supervisor to confirm that this is still the writer"
-        logger.info("\(text)", metadata: ["instance": "\(role.id)"])
+        logger.info("\(text)")
         state.withLock { $0.progress = text }
         awaitVerdict(isFenced: true)
         state.withLock { $0.progress = nil }

@@ -73,7 +73,7 @@ extension InstanceRunner {
         guard let reason else { return true }
         logger.notice(
             "an IAM token login was refused",
-            metadata: ["instance": "\(role.id)", "user": "\(String(reflecting: user))", "reason": "\(reason)"])
+            metadata: ["user": "\(String(reflecting: user))", "reason": "\(reason)"])
         return false
     }
 

@@ -137,7 +137,7 @@ extension InstanceRunner {
             let place = found.position.map { "\($0)" } ?? divergence
             guard place != tending.divergedAt else { return fillAnew(process, divergence) }
             logger.notice(
-                "restarting a secondary cluster", metadata: ["instance": "\(role.id)", "reason": "\(divergence)"])
+                "restarting a secondary cluster", metadata: ["reason": "\(divergence)"])
             state.withLock { $0.tending.divergedAt = place }
             restartEngine("restarting: \(divergence)")
         } else if let dead = found.dead {
@@ -182,7 +182,7 @@ extension InstanceRunner {
     /// - Parameter process: nil if the engine has exited
     func fillAnew(_ process: ChildProcess?, _ said: String) {
         logger.notice(
-            "a secondary cluster can no longer replicate", metadata: ["instance": "\(role.id)", "reason": "\(said)"])
+            "a secondary cluster can no longer replicate", metadata: ["reason": "\(said)"])
         state.withLock { state in
             state.isIncomplete = true
             state.tending.isRestarting = true
@@ -192,7 +192,7 @@ extension InstanceRunner {
     }
 
     func mountAnew(_ process: ChildProcess, _ reason: String) {
-        logger.notice("remounting the reader", metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
+        logger.notice("remounting the reader", metadata: ["reason": "\(reason)"])
         state.withLock { state in
             state.tending.isRestarting = true
             state.reason = "remounting: \(reason)"
@@ -250,7 +250,7 @@ extension InstanceRunner {
         guard let (mark, created, driver) = found else { return }
         startThread("read-point") { [self] in
             do { try driver.moveReadPoint(to: LSN(mark.vdl), createdBelow: created) } catch {
-                logger.info("cannot move the read point", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                logger.info("cannot move the read point", metadata: ["error": "\(error)"])
             }
             state.withLock { $0.tending.isMoving = false }
         }

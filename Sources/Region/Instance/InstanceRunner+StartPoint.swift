@@ -36,7 +36,7 @@ extension InstanceRunner {
         if let obstacle = point?.obstacle {
             logger.warning(
                 "mounting the reader while the writer is busy: it may differ until it is remounted automatically",
-                metadata: ["instance": "\(role.id)", "reason": "\(obstacle)"])
+                metadata: ["reason": "\(obstacle)"])
             state.withLock { $0.isMountProvisional = true }
         }
         return point?.found

@@ -56,7 +56,7 @@ extension InstanceRunner {
                 }
                 logger.log(
                     level: isNews ? .error : isSecondary ? .info : .debug, "cannot monitor the engine",
-                    metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                    metadata: ["error": "\(error)"])
                 // A new link could wait for the same lock while it logs in, which would count as silence.
                 if cause != .lockTimeout { link.take()?.close() }
                 countAnsweringNodes()
@@ -84,7 +84,7 @@ extension InstanceRunner {
         for statement in engine.statements(after: state.withLock { $0.tending.overrides }) {
             do { try link.execute(statement) } catch let error as EngineError {
                 logger.warning(
-                    "the engine rejected a setting", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                    "the engine rejected a setting", metadata: ["error": "\(error)"])
             }
         }
         state.withLock { $0.tending.overrides = engine.settings.overrides }

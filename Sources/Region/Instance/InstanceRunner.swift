@@ -110,6 +110,8 @@ package final class InstanceRunner: Sendable {
         self.keys = keys
         self.shim = shim
         self.keyring = keyring
+        var logger = logger
+        logger[metadataKey: "instance"] = "\(role.id)"
         self.logger = logger
         self.onChange = onChange
         self.networkFault = networkFault
@@ -162,7 +164,7 @@ package final class InstanceRunner: Sendable {
             driver?.abandon()
         }
         if hasEnded(within: patience) { return }
-        logger.warning("the instance did not stop in time", metadata: ["instance": "\(role.id)"])
+        logger.warning("the instance did not stop in time")
         if let process = state.withLock({ $0.process }) {
             process.signal(engine.quitSignal)
             if hasEnded(within: Self.quitMilliseconds) { return }
@@ -266,7 +268,7 @@ package final class InstanceRunner: Sendable {
         if let reason = engine.restartReason(from: running) {
             logger.notice(
                 "restarting the engine for its role in the cluster",
-                metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
+                metadata: ["reason": "\(reason)"])
             return restartEngine("restarting: \(reason)")
         }
         state.withLock { $0.isOutdated = true }
@@ -307,7 +309,7 @@ package final class InstanceRunner: Sendable {
         startThread("deadline") { [self] in
             waitUntil(timeout: .milliseconds(milliseconds)) { process.poll() != nil }
             guard process.poll() == nil else { return }
-            logger.warning("killing an engine that did not shut down in time", metadata: ["instance": "\(role.id)"])
+            logger.warning("killing an engine that did not shut down in time")
             process.signal(SIGKILL)
         }
     }
@@ -336,7 +338,7 @@ package final class InstanceRunner: Sendable {
                 try runAttachment()
                 if state.withLock({ $0.dropsCache }) { continue }
             } catch {
-                logger.error("the instance failed", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                logger.error("the instance failed", metadata: ["error": "\(error)"])
                 let isUnusable = state.withLock { state in
                     state.phase = state.isStopping ? .stopping : .failed
                     if !(error is ReaderWaits) { state.tending.failed() }
@@ -361,7 +363,7 @@ package final class InstanceRunner: Sendable {
     private func ensureResponder() {
         guard role.part != .mount, state.withLock({ $0.responder == nil }) else { return }
         guard let responder = TokenResponder() else {
-            return logger.warning("cannot open a port to verify IAM tokens", metadata: ["instance": "\(role.id)"])
+            return logger.warning("cannot open a port to verify IAM tokens")
         }
         responder.start { [weak self] user, password in self?.admits(user, password) ?? false }
         let verifier = TokenVerifier(port: responder.port, plugin: ShimLibrary.loginPlugin(beside: shim))
@@ -444,7 +446,7 @@ package final class InstanceRunner: Sendable {
                 try driver.reattachAfterEngineExit(keepingCache: isCacheNew || !isCacheSuspect)
             }
             isCacheNew = isCacheSuspect
-            logger.info("reattached the volume", metadata: ["instance": "\(role.id)", "vdl": "\(attachment.vdl)"])
+            logger.info("reattached the volume", metadata: ["vdl": "\(attachment.vdl)"])
         }
     }
 
@@ -490,7 +492,7 @@ package final class InstanceRunner: Sendable {
             // Apply settings that changed after the configuration was written but before the engine was running.
             guard self.engine.settings != engine.settings else { return }
             do { try tellEngine(changesSince: engine.settings) } catch {
-                logger.error("cannot apply new settings", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                logger.error("cannot apply new settings", metadata: ["error": "\(error)"])
             }
         }
         // The reason for the exit may be only in the activity file.
@@ -522,7 +524,7 @@ package final class InstanceRunner: Sendable {
         }
         guard case .loss = end else { return end }
         let last = LogFile.tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }) ?? "no log"
-        logger.warning("the engine ended", metadata: ["instance": "\(role.id)", "exit": "\(exit)", "log": "\(last)"])
+        logger.warning("the engine ended", metadata: ["exit": "\(exit)", "log": "\(last)"])
         // A killed engine has had no chance to log why.
         let reason = "\(ExitReason.engine) with \(exit)" + (exit == .signal(SIGKILL) ? "" : ": \(last)")
         state.withLock { $0.reason = reason }
