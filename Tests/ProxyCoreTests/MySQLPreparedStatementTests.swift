@@ -127,6 +127,28 @@ import Testing
         #expect(second.takeSent().readableBytesView.dropFirst(9).elementsEqual(typed[4...]))
     }
 
+    @Test(arguments: [MySQLCommand.execute, .prepare, .query])
+    func `the proxy's error follows the last packet of a long command`(command: MySQLCommand) throws {
+        let relay = MySQLRelay()
+        var first = ByteBuffer(bytes: [0xff, 0xff, 0xff, 0, command.rawValue])
+        first.writeRepeatingByte(0x20, count: MySQLPacket.largestPayload - 1)
+        relay.client.append(first)
+        try relay.drive()
+        // The statement to execute is unknown, the one to prepare is too long, and the query loses its server.
+        if command == .query {
+            // For the proxy's own statement, which precedes a long text.
+            try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+            var out = RelayOutput()
+            let error = MySQLServerError(code: 2013, state: "HY000", message: "lost")
+            #expect(relay.client.backendLost(error, toClient: &out) == .answered)
+            #expect(out.take() == nil)
+        }
+        #expect(relay.takeGot().readableBytes == 0)
+        relay.client.append(ByteBuffer(bytes: [1, 0, 0, 1, 0x20]))
+        try relay.drive()
+        #expect(relay.takeGot().getBytes(at: 3, length: 2) == [2, 0xff])
+    }
+
     @Test func `statements of clients from different pools stay separate on one backend`() throws {
         let first = MySQLRelay()
         try first.say(.prepare, "SELECT 1")

@@ -24,6 +24,7 @@ extension MySQLClientSession {
     ) throws(MySQLWireError) -> Need {
         while true {
             if try !passBody(&toBackend) { return .bytes }
+            if let error = deferredError.take() { answer(error, &toClient) }
             if let fileError {
                 guard dropFile(fileError, &toClient) else { return .bytes }
                 continue
@@ -206,15 +207,23 @@ extension MySQLClientSession {
         drop(front)
     }
 
+    private func fail(_ front: Front, _ error: MySQLServerError, _ out: inout RelayOutput) {
+        drop(front)
+        answer(error, &out)
+    }
+
     func answer(_ error: MySQLServerError, _ out: inout RelayOutput) {
+        guard !bodyContinues else {
+            deferredError = error
+            return
+        }
         var payload = ByteBuffer()
         error.write(to: &payload)
         out.write { MySQLPacket.write(payload, sequence: answerSequence, to: &$0) }
     }
 
     private func answerUnknownCommand(_ front: Front, _ out: inout RelayOutput) {
-        answer(MySQLServerError(code: 1047, state: "08S01", message: "Unknown command"), &out)
-        drop(front)
+        fail(front, MySQLServerError(code: 1047, state: "08S01", message: "Unknown command"), &out)
     }
 
     private func setOption(_ front: Front, _ toBackend: inout RelayOutput, _ toClient: inout RelayOutput) {
@@ -238,18 +247,17 @@ extension MySQLClientSession {
         guard let front = try? readFront() else { return .unnoticed }
         if front.command == MySQLCommand.sendLongData.rawValue {
             if let id = statementNumber(front) { statements[id]?.dataError = error }
+            drop(front)
         } else {
-            answer(error, &out)
+            fail(front, error, &out)
         }
-        drop(front)
         return front.command == MySQLCommand.query.rawValue && hasFollower ? .fatal : .answered
     }
 
     public func answerKill(_ error: MySQLServerError?, toClient out: inout RelayOutput) {
         guard let front = try? readFront() else { return }
         if let error {
-            answer(error, &out)
-            drop(front)
+            fail(front, error, &out)
         } else {
             answerOK(front, &out)
         }
@@ -375,23 +383,23 @@ extension MySQLClientSession {
         guard front.length <= MySQLClientSession.heldTextLimit,
             let text = pending?.getSlice(at: front.start + 1, length: front.length - 1)
         else {
-            answer(
+            fail(
+                front,
                 MySQLServerError(
                     code: 1105, state: "HY000",
                     message: "The proxy limits prepared statements to \(MySQLClientSession.heldTextLimit) bytes"),
                 &toClient)
-            drop(front)
             return nil
         }
         guard statements.count < MySQLClientSession.preparedMost,
             preparedBytes < MySQLClientSession.preparedBytesMost
         else {
-            answer(
+            fail(
+                front,
                 MySQLServerError(
                     code: 1461, state: "42000",
                     message: "Can't create more than max_prepared_stmt_count statements "
                         + "(current value: \(MySQLClientSession.preparedMost))"), &toClient)
-            drop(front)
             return nil
         }
         let number = nextStatement
@@ -433,11 +441,11 @@ extension MySQLClientSession {
 
     private func unknownStatement(_ front: Front, _ name: String, _ out: inout RelayOutput) -> Need? {
         let number = statementNumber(front) ?? 0
-        answer(
+        fail(
+            front,
             MySQLServerError(
                 code: 1243, state: "HY000",
                 message: "Unknown prepared statement handler (\(number)) given to \(name)"), &out)
-        drop(front)
         return nil
     }
 
@@ -487,8 +495,7 @@ extension MySQLClientSession {
         try noteTypes(statement, front)
         if let error = statement.dataError {
             statement.dataError = nil
-            answer(error, &toClient)
-            drop(front)
+            fail(front, error, &toClient)
             return nil
         }
         let effects = statement.shared.effects
@@ -579,10 +586,8 @@ extension MySQLClientSession {
         guard let id = statementNumber(front) else { throw .malformed }
         guard let statement = statements[id] else { return unknownStatement(front, "mysqld_stmt_fetch", &toClient) }
         guard openCursors.contains(id), let backend, let number = backend.number(of: statement.shared) else {
-            answer(
-                MySQLServerError(code: 1421, state: "HY000", message: "The statement (\(id)) has no open cursor"),
-                &toClient)
-            drop(front)
+            let message = "The statement (\(id)) has no open cursor"
+            fail(front, MySQLServerError(code: 1421, state: "HY000", message: message), &toClient)
             return nil
         }
         setNumber(number, front)

@@ -169,6 +169,8 @@ public final class MySQLClientSession {
     var bodyContinues = false
     /// The rest of the command is discarded.
     var bodyDropped = false
+    /// The answer to a command whose last packet has yet to arrive. Its sequence number must follow that packet's.
+    var deferredError: MySQLServerError?
     /// The client has sent the end of the file that the server asked for.
     var fileEnded = false
     /// Set if the backend was lost while the client was sending a file; returned once the file ends.
