@@ -104,6 +104,28 @@ import Testing
         #expect(fixture.keeper.state.clusters["c"]?.password == staged)
     }
 
+    @Test func `a cluster restored from a snapshot of a stuck rotation keeps the published password`() async throws {
+        let clients = try MasterPasswordTests.makeClients()
+        defer { try? FileManager.default.removeItem(at: clients) }
+        let fixture = try await ServiceFixture { _ in clients.path }
+        _ = try await fixture.perform("CreateDBCluster", Self.cluster)
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        try FileManager.default.removeItem(at: clients.appending(path: "psql"))
+        let name = try #require(fixture.keeper.state.clusters["c"]?.masterSecret)
+        try await fixture.keeper.update { $0.secrets[name]?.current?.created = Self.past }
+        try await fixture.reconcile(plane) { $0.secrets[name]?.pending != nil }
+
+        _ = try await fixture.perform(
+            "CreateDBClusterSnapshot", ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "s"])
+        try await fixture.reconcile(plane) { $0.snapshots["s"]?.status == .available }
+        _ = try await fixture.perform(
+            "RestoreDBClusterFromSnapshot",
+            ["DBClusterIdentifier": "d", "SnapshotIdentifier": "s", "Engine": "aurora-postgresql"])
+        #expect(fixture.keeper.state.clusters["c"]?.password != nil)
+        #expect(try #require(fixture.keeper.state.clusters["d"]).password == nil)
+    }
+
     @Test func `a chosen password waits for a rotation unless that is stuck`() async throws {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", Self.cluster)

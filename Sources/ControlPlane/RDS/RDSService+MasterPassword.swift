@@ -45,6 +45,7 @@ extension RDSService {
                 throw invalidCluster("The master password of \(cluster.id) is being rotated. Try again after that.")
             }
             cluster.password = try secrets.seal(password, context: cluster.resourceID)
+            cluster.isPasswordUnpublished = nil
             state.removeSecret(of: &cluster)
         } else if isRotated || isManaged != wasManaged {
             try state.renewPassword(of: &cluster, secrets, account)

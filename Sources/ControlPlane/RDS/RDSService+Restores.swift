@@ -68,8 +68,10 @@ extension RDSService {
         try await checkKey(of: source)
         cluster.masterKey = try await masterKey(input) ?? source.masterKey
         cluster.masterUsername = source.masterUsername
-        // A password that was set while the source had no instance is not in its data yet.
-        cluster.password = try source.password.map {
+        // A password that was set while the source had no instance is not in its data yet. One that is still
+        // being rotated in is unknown to users, and the copy gets no secret to publish it.
+        let pending = source.isPasswordUnpublished == true ? nil : source.password
+        cluster.password = try pending.map {
             try secrets.seal(secrets.open($0, context: source.resourceID), context: cluster.resourceID)
         }
         if !input.has("BackupRetentionPeriod") { cluster.backupRetentionDays = source.backupRetentionDays }

@@ -59,6 +59,8 @@ package struct ClusterRecord: StateRecord {
     package var masterUsername: String
     /// The sealed master password, kept until the data plane has it.
     package var password: Data?
+    /// Whether that password was generated and its secret does not return it yet; nil means false.
+    package var isPasswordUnpublished: Bool?
     /// When a request asked for that password; nil for a scheduled rotation.
     package var passwordAsked: Timestamp?
     /// The name of the secret that holds a managed master password; nil if the user chooses the password.
@@ -180,7 +182,7 @@ package struct InstanceRecord: StateRecord {
     /// The instance's own port; nil for the cluster's port.
     package var port: Int?
     package var instanceClass: String
-    /// The class that takes effect at the next reboot.
+    /// The class that takes effect at a reboot, in the maintenance window or with `ApplyImmediately`.
     package var pendingClass: String?
     package var status: ResourceStatus
     package var zone: String

@@ -34,6 +34,7 @@ extension DesiredState {
         secrets[secret.id] = secret
         cluster.masterSecret = secret.id
         cluster.password = try box.seal(login.password, context: cluster.resourceID)
+        cluster.isPasswordUnpublished = true
     }
 
     /// Makes the pending version of a cluster's secret current.
@@ -44,6 +45,7 @@ extension DesiredState {
         secret.pending = nil
         secret.changed = .now
         secrets[name] = secret
+        clusters[cluster.id]?.isPasswordUnpublished = nil
     }
 
     /// Deletes a cluster's secret immediately. The password is unchanged.
