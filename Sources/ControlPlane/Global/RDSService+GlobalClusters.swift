@@ -23,9 +23,7 @@ extension RDSService {
         if source != nil, let extra = ["Engine", "EngineVersion", "DatabaseName"].first(where: input.has) {
             throw AWSError.invalidCombination("\(extra) is inherited from the source cluster: omit it.")
         }
-        if input.boolean("StorageEncrypted") == false {
-            throw AWSError.invalidCombination("Every volume in this region is encrypted; omit StorageEncrypted.")
-        }
+        try Self.checkEncrypted(input)
         let engine = try source.map { try cluster($0, in: state).engine } ?? .postgres
         let offer = try offer(input.string("Engine") ?? engine.awsName, version: input.string("EngineVersion"))
         let (tags, lifecycle) = (try input.tags(), try Self.lifecycle(input))

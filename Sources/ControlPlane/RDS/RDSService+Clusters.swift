@@ -57,7 +57,7 @@ extension RDSService {
     func newCluster(_ input: Input, _ offer: EngineOffer) async throws -> ClusterRecord {
         let id = try input.identifier("DBClusterIdentifier")
         try input.refuse(Self.unsupported)
-        try checkZones(input)
+        for zone in input.strings("AvailabilityZones") ?? [] { try checkZone(zone) }
         if let mode = input.string("EngineMode"), mode != "provisioned" {
             throw AWSError.invalidValue("The engine mode \(mode) is not supported; use provisioned.")
         }
@@ -126,22 +126,19 @@ extension RDSService {
             // Cluster operations use their own error code for a missing group.
             throw fault("DBClusterParameterGroupNotFoundFault", "DBClusterParameterGroup not found: \(name)")
         }
-        guard found.family == cluster.family else {
-            throw .invalidCombination(
-                "The parameter group \(found.name) with DBParameterGroupFamily \(found.family) cannot be used for this "
-                    + "cluster. Use a group with DBParameterGroupFamily \(cluster.family).")
-        }
+        try Self.checkFamily(of: found, is: cluster.family, for: "cluster")
         return found
+    }
+
+    private static func isSQLName(_ name: String, lengthMax: Int) -> Bool {
+        name.utf8.count <= lengthMax && name.first?.isLetter == true
+            && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }
     }
 
     private static func masterUsername(_ input: Input, _ engine: EngineKind) throws(AWSError) -> String {
         let name = try input.required("MasterUsername")
         let lengthMax = engine == .postgres ? 63 : 16
-        let isValid =
-            name.utf8.count <= lengthMax && name.first.map { $0.isASCII && $0.isLetter } == true
-            && name.utf8.allSatisfy { $0 == 95 || Character(UnicodeScalar($0)).isLetter || (48...57).contains($0) }
-            && name.allSatisfy(\.isASCII)
-        guard isValid else {
+        guard isSQLName(name, lengthMax: lengthMax) else {
             throw .invalidValue(
                 "MasterUsername \(name.prefix(100)) is not valid: it must begin with a letter and consist of "
                     + "at most \(lengthMax) letters, digits and underscores.")
@@ -160,10 +157,7 @@ extension RDSService {
         guard let name = input.nonEmpty("DatabaseName") else { return nil }
         // PostgreSQL truncates longer names.
         let lengthMax = engine == .postgres ? 63 : 64
-        let isValid =
-            name.utf8.count <= lengthMax && name.first.map { $0.isASCII && $0.isLetter } == true
-            && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }
-        guard isValid else {
+        guard isSQLName(name, lengthMax: lengthMax) else {
             throw .invalidValue(
                 "DatabaseName must begin with a letter and contain only alphanumeric characters, at most \(lengthMax).")
         }
@@ -179,13 +173,6 @@ extension RDSService {
         return name
     }
 
-    private func checkZones(_ input: Input) throws(AWSError) {
-        for zone in input.strings("AvailabilityZones") ?? [] where !account.zones.contains(zone) {
-            throw .invalidValue(
-                "Invalid availability zone: [\(zone)]. This region has \(account.zones.joined(separator: ", ")).")
-        }
-    }
-
     private func checkFixed(_ input: Input) throws(AWSError) {
         for (name, value, others) in Self.fixed {
             guard let wanted = input.string(name), wanted != value else { continue }
@@ -197,9 +184,7 @@ extension RDSService {
         case "DUAL": throw fault("NetworkTypeNotSupported", "The network type DUAL is not supported; use IPV4.")
         case .some(let other): throw .invalidValue("Invalid value \(other) for NetworkType.")
         }
-        if let group = input.string("OptionGroupName"), !group.hasPrefix("default:") {
-            throw fault("OptionGroupNotFoundFault", "Specified OptionGroupName: \(group) not found.")
-        }
+        try checkOptionGroup(input)
     }
 
     static func lifecycle(_ input: Input) throws(AWSError) -> String? {
@@ -219,9 +204,7 @@ extension RDSService {
         try changeBacktrack(of: &cluster, input)
         try changeWindows(of: &cluster, input)
         if let type = input.string("StorageType") { try changeStorage(of: &cluster, to: type) }
-        if input.boolean("StorageEncrypted") == false {
-            throw AWSError.invalidCombination("Every volume in this region is encrypted; omit StorageEncrypted.")
-        }
+        try Self.checkEncrypted(input)
         // The group that accompanies an upgrade applies when that is complete.
         if let group = input.string("DBClusterParameterGroupName"), cluster.upgrade == nil {
             cluster.parameterGroup = try clusterParameterGroup(group, for: cluster, in: state).name

@@ -109,10 +109,7 @@ extension RDSService {
             let used = Dictionary(grouping: members, by: \.zone).mapValues(\.count)
             return zones.sorted { used[$0] ?? 0 < used[$1] ?? 0 }
         }
-        guard account.zones.contains(wanted) else {
-            throw AWSError.invalidValue(
-                "Invalid availability zone: [\(wanted)]. This region has \(account.zones.joined(separator: ", ")).")
-        }
+        try checkZone(wanted)
         guard zones.contains(wanted) else {
             throw fault(
                 "InvalidVPCNetworkStateFault",
@@ -147,11 +144,7 @@ extension RDSService {
     ) throws {
         if let group = input.string("DBParameterGroupName") {
             let found = try parameterGroup(.instance, group, in: state)
-            guard found.family == cluster.family else {
-                throw AWSError.invalidCombination(
-                    "The parameter group \(found.name) with DBParameterGroupFamily \(found.family) cannot be used for this "
-                        + "instance. Use a group with DBParameterGroupFamily \(cluster.family).")
-            }
+            try Self.checkFamily(of: found, is: cluster.family, for: "instance")
             record.parameterGroup = found.name
         }
         try input.refuse("DatabaseInsightsMode", otherThan: "standard")
@@ -172,9 +165,7 @@ extension RDSService {
             throw AWSError.invalidCombination(
                 "An instance must use its cluster's DB subnet group, \(cluster.subnetGroup), not \(group).")
         }
-        if let group = input.string("OptionGroupName"), !group.hasPrefix("default:") {
-            throw fault("OptionGroupNotFoundFault", "Specified OptionGroupName: \(group) not found.")
-        }
+        try checkOptionGroup(input)
         if let authority = input.string("CACertificateIdentifier") {
             guard Self.authorities.contains(authority) else {
                 throw fault("CertificateNotFoundFault", "Certificate \(authority) not found.")

@@ -55,11 +55,7 @@ extension RDSService {
                     + "DBParameterGroupFamily \(offer.family), for the engine version upgrade.")
         }
         let found = try parameterGroup(level, name ?? offer.defaultGroup, in: state)
-        guard found.family == offer.family else {
-            throw AWSError.invalidCombination(
-                "The parameter group \(found.name) with DBParameterGroupFamily \(found.family) cannot be used for this "
-                    + "upgrade. Use a group with DBParameterGroupFamily \(offer.family).")
-        }
+        try Self.checkFamily(of: found, is: offer.family, for: "upgrade")
         return found.name
     }
 }
