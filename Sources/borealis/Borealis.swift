@@ -75,10 +75,7 @@ enum Program {
         do {
             var command = try Borealis.parseAsRoot()
             try command.run()
-            guard fflush(nil) == 0 || errno == EPIPE else {
-                throw RegionError(
-                    "cannot write the output: \(Errno.text(errno))", remedy: "send it elsewhere")
-            }
+            try StandardOutput.check()
         } catch let code as ExitCode {
             exit(code.rawValue)
         } catch {

@@ -116,15 +116,16 @@ class API:
 
 
 @contextlib.contextmanager
-def running(*arguments, layout="compact", group_bytes="64M"):
-    """A region whose control plane tests can crash between two steps."""
+def running(*arguments, layout="compact", group_bytes="64M", starts=True):
+    """A region whose control plane tests can crash between two steps. Unless it `starts`, `up` must fail."""
     base = pathlib.Path(tempfile.mkdtemp(prefix="bt-", dir=os.environ.get("BOREALIS_TEST_DIR", "/tmp")))
     base.chmod(0o711)
     region = Region(
         base / "r", layout=layout, arguments=["--api-port", free_port(), "--group-bytes", group_bytes, *arguments])
     crash_file = base / "crash"
     try:
-        region.up(environment={"BOREALIS_CONTROL_CRASH": str(crash_file)})
+        result = region.up(environment={"BOREALIS_CONTROL_CRASH": str(crash_file)}, check=starts)
+        assert starts or "API does not start" in result.stderr, result.stderr
         yield API(region, crash_file)
     finally:
         region.destroy()

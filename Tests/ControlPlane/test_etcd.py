@@ -81,7 +81,7 @@ def test_lost_access_keys_are_not_replaced_silently(etcd):
 
 @pytest.mark.long
 def test_another_regions_state_is_refused(etcd, etcd_api):
-    with running("--no-demo", "--state", f"{etcd}/one") as other:
+    with running("--no-demo", "--state", f"{etcd}/one", starts=False) as other:
         until("the reason is given", lambda: any(
             "belong to another region" in (process.get("reason") or "")
             for process in other.region.status()["processes"]))

@@ -71,7 +71,7 @@ def test_untrusted_peers_are_refused(secure, address, wrong):
     options, cause = secure.options(authority=secure.stranger.file), "CERTIFICATE_VERIFY_FAILED"
     if wrong == "certificate":
         options, cause = secure.options(client=secure.stranger.sign("control")), "_ALERT_"
-    with running("--no-demo", "--state", f"https://{address}/{wrong}", *options) as api:
+    with running("--no-demo", "--state", f"https://{address}/{wrong}", *options, starts=False) as api:
         def reason():
             found = next(p for p in api.region.status()["processes"] if p["role"] == "control")
             return cause in (found.get("reason") or "") and found["reason"]

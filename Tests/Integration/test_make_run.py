@@ -72,6 +72,7 @@ def test_make_run(make_region, who):
         again = account.make_run()
         assert "already running" in again and url in again, again
         assert [c["writer"]["pid"] for c in account.status()["clusters"]] == pids
+        assert "--dta" in account.make_run("--dta", "elsewhere", fails=True)
 
         account.down()
         assert url in account.make_run()

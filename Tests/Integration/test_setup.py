@@ -114,7 +114,8 @@ def test_what_up_remembers(make_region):
 @pytest.mark.long
 def test_a_mistyped_state_can_be_corrected(make_region):
     region = make_region(arguments=["--no-demo", "--api-port", free_port()])
-    assert "API is not responding" in region.up("--state", "etcd://127.0.0.1:1").stderr
+    result = region.up("--state", "etcd://127.0.0.1:1", check=False)
+    assert result.returncode == 1 and "API does not start" in result.stderr and "127.0.0.1:1" in result.stderr
     region.down()
     region.up("--state", "sqlite")
     until("the API has its store", (region.directory / "control.sqlite").exists)

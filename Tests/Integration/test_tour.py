@@ -151,6 +151,12 @@ def test_output_that_cannot_be_written_is_an_error(region):
         result = subprocess.run(
             [BOREALIS, "status", "--json", "--data", region.directory], stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
     assert result.returncode == 1 and "No space left" in result.stderr
+    # This output is flushed before the command ends.
+    with open("/dev/full", "w") as full:
+        result = subprocess.run(
+            [BOREALIS, "up", "--detach", "--reuse", "--data", region.directory], stdout=full, stderr=subprocess.PIPE,
+            text=True, timeout=60)
+    assert result.returncode == 1 and "cannot write the output" in result.stderr
 
 
 def test_help_everywhere():

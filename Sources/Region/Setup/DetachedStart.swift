@@ -114,8 +114,22 @@ private struct FailureWatch {
 }
 
 extension StatusReport {
-    /// Whether `borealis up` may stop waiting. A region without clusters waits for its storage.
-    package var hasStarted: Bool { isAvailable && nodes.contains { $0.state == .up } }
+    /// Whether `borealis up` may stop waiting. A region without clusters waits for its storage, and a paused cluster
+    /// for the write quorum that it needs to resume.
+    package var hasStarted: Bool {
+        let needed = clusters.contains { $0.status == .paused } ? Membership.writeQuorum : 1
+        return isAvailable && nodes.count { $0.state == .up } >= needed
+    }
+
+    /// - Throws: unless the region has started and has a write quorum
+    package func checkHasStarted() throws {
+        if let quorumObstacle { throw quorumObstacle }
+        guard hasStarted else {
+            throw RegionError(
+                "the region is running, but is not available: \(progressText)",
+                remedy: "see its logs, or end injected faults with `borealis fault heal`")
+        }
+    }
 
     /// The clusters that have instances only in the one zone that is down.
     package var strandedClusters: [Cluster] {

@@ -43,18 +43,4 @@ struct Env: ParsableCommand {
             "# AWS CLI version 1 ignores the endpoint for RDS in us-east-1: call it with --endpoint-url $AWS_ENDPOINT_URL"
         )
     }
-
-    /// Waits for the API to listen and returns its keys. Returns nil on timeout.
-    static func awaitKeys(_ directory: DataDirectory) -> AccessKeys? {
-        let end = ContinuousClock.now + .seconds(10)
-        while ContinuousClock.now < end {
-            if FileLock.holder(directory.controlLock) != nil,
-                let keys = try? AccessKeys.load(directory.accessKeys), ControlRole.isListening(keys)
-            {
-                return keys
-            }
-            Thread.sleep(forTimeInterval: 0.05)
-        }
-        return nil
-    }
 }

@@ -22,6 +22,8 @@ struct Up: ParsableCommand {
 
     @OptionGroup(title: "Data directory") var region: RegionOptions
     @Flag(help: "Run in the background, and return once the region accepts connections.") var detach = false
+    @Flag(help: "With --detach: if the region is already running, check it and print how to connect.")
+    var reuse = false
     @OptionGroup(title: "Clusters") var clusters: Clusters
     @OptionGroup(title: "Storage") var storage: Storage
     @OptionGroup(title: "Backups") var backups: Backups
@@ -44,6 +46,7 @@ struct Up: ParsableCommand {
     private var staysHost: Bool { !machines.takeOver && region.directory.isOfHost }
 
     func validate() throws {
+        if reuse, !detach { throw ValidationError("--reuse needs --detach") }
         if let text = ProcessInfo.processInfo.environment[MachineMemory.variable], MachineMemory.requested == nil {
             throw ValidationError("\(MachineMemory.variable)=\(text) is not a number of megabytes")
         }
@@ -56,7 +59,8 @@ struct Up: ParsableCommand {
         if staysHost, !background, !given.isEmpty {
             Terminal.note("this machine is a host: \(given.joined(separator: ", ")) must be given to the supervisor")
         }
-        if detach { try announce(startDetached()) } else { try runForeground() }
+        guard detach else { return try runForeground() }
+        try announce(reuse && FileLock.holder(region.directory.lock) != nil ? checkRunning() : startDetached())
     }
 
     // MARK: - Foreground
@@ -86,7 +90,7 @@ struct Up: ParsableCommand {
             let quiet = json
             startThread("progress") {
                 let report = Self.follow(supervisor, quiet: quiet)
-                try? announce(report)
+                do { try announce(report) } catch { Terminal.note("\(error)") }
             }
         }
         _ = signals.wait()
@@ -131,16 +135,42 @@ struct Up: ParsableCommand {
         }
     }
 
+    /// Prints how to connect.
+    /// - Throws: after that, if the API cannot start
     private func announce(_ report: StatusReport) throws {
         // A process reading through a pipe is waiting for this output.
         defer { fflush(nil) }
-        let keys = aws.api && report.host == nil ? Env.awaitKeys(region.directory) : nil
-        if aws.api, report.host == nil, keys == nil {
-            let role = ControlConfiguration.role
-            let reason = (try? region.status())?.processes.first { $0.role == role }?.reason
-            Terminal.note("the AWS API is not responding yet: \(reason ?? "see \(region.directory.log(role))")")
+        let hasAPI = report.processes.contains { $0.role == ControlConfiguration.role }
+        let api = Result { hasAPI && report.host == nil ? try awaitAPI() : nil }
+        if json { try report.printJSON() } else { describe(report, keys: try? api.get()) }
+        _ = try api.get()
+    }
+
+    /// Returns the API's keys once it listens, or nil if it is slow to start or stands by for another control plane.
+    /// - Throws: if its process has exited meanwhile, and no later attempt has succeeded
+    private func awaitAPI() throws -> AccessKeys? {
+        let (directory, role, pacer) = (region.directory, ControlConfiguration.role, StatusPacer())
+        let end = ContinuousClock.now + .seconds(10)
+        var failure: String?
+        while ContinuousClock.now < end {
+            if FileLock.holder(directory.controlLock) != nil,
+                let keys = try? AccessKeys.load(directory.accessKeys), ControlRole.isListening(keys)
+            {
+                return keys
+            }
+            failure = (try? region.status())?.processes.first { $0.role == role }?.reason ?? failure
+            pacer.pause()
         }
-        if json { return try report.printJSON() }
+        if let failure {
+            throw RegionError(
+                "the region is running, but its AWS API does not start: \(failure)",
+                remedy: "it is retried once that is fixed; or run `borealis down`, then `borealis up --no-api`")
+        }
+        Terminal.note("the AWS API is not responding yet: see \(directory.log(role))")
+        return nil
+    }
+
+    private func describe(_ report: StatusReport, keys: AccessKeys?) {
         if let trouble = report.misrouting { Terminal.note(trouble) }
         if let host = report.host {
             return print(
@@ -167,6 +197,13 @@ struct Up: ParsableCommand {
     }
 
     // MARK: - Detached
+
+    private func checkRunning() throws -> StatusReport {
+        let report = try region.status()
+        if report.host == nil { try report.checkHasStarted() }
+        if !json { print("the region is already running: to change its options, stop it first") }
+        return report
+    }
 
     private func startDetached() throws -> StatusReport {
         try DetachedStart.run(
