@@ -126,6 +126,18 @@ package struct EndpointReport: Codable, Sendable, Equatable {
 
     /// Waiting clients across all endpoints.
     package var waiting: Int { endpoints.reduce(0) { $0 + $1.waiting } }
+
+    /// The report as it stands when no other has followed it for this long. The process reports four times a second,
+    /// but waits for each answer for up to 10 s.
+    package func aged(by silence: Duration) -> EndpointReport {
+        guard silence > .seconds(12) else { return self }
+        return EndpointReport(
+            endpoints: endpoints.map { endpoint in
+                var endpoint = endpoint
+                (endpoint.isListening, endpoint.reason) = (false, "the endpoint process does not answer")
+                return endpoint
+            })
+    }
 }
 
 extension EndpointTopology {

@@ -6,6 +6,8 @@ Afterwards the region must recover by itself, with every acknowledged commit and
 
 import contextlib
 import json
+import os
+import signal
 import subprocess
 
 import psycopg
@@ -138,6 +140,21 @@ def test_an_endpoint_outlasts_a_shortage_of_threads(make_region):
             return connection.execute("SELECT NOT pg_is_in_recovery()").fetchone()[0]
     until("the endpoint has followed", reaches_the_writer)
     assert "cannot start a thread" in (region.directory / "logs/endpoint.log").read_text()
+
+
+@pytest.mark.long
+def test_a_hung_endpoint_process_is_reported(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    process = region.process("endpoint")
+    os.kill(process, signal.SIGSTOP)
+    try:
+        until("the check fails", lambda: "endpoint process does not answer" in region.command(
+            "status", "--check", check=False).stderr)
+        assert 'WriterDown{DBClusterIdentifier="demo"} 1' in region.command("status", "--metrics").stdout
+    finally:
+        os.kill(process, signal.SIGCONT)
+    until("the check passes", lambda: region.command("status", "--check", check=False).returncode == 0)
 
 
 def first_layers(region):

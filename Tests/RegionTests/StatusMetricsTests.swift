@@ -35,8 +35,9 @@ import Testing
             """
     }
 
-    private static func lines(status: String = "available") throws -> [String] {
-        let json = Self.json.replacingOccurrences(of: #""status": "available""#, with: #""status": "\#(status)""#)
+    private static func lines(status: String = "available", endpoints: String = "") throws -> [String] {
+        let fields = #""status": "\#(status)", "endpoints": [\#(endpoints)]"#
+        let json = Self.json.replacingOccurrences(of: #""status": "available""#, with: fields)
         let report = try JSONDecoder().decode(StatusReport.self, from: Data(json.utf8))
         return report.metrics.split(separator: "\n").map(String.init)
     }
@@ -70,6 +71,16 @@ import Testing
     @Test(arguments: [("available", 0), ("stopped", 0), ("recovering", 1), ("locked", 1)])
     func `a writer is down unless it serves or was meant to stop`(status: String, value: Int) throws {
         #expect(try Self.lines(status: status).contains(#"WriterDown{DBClusterIdentifier="demo"} \#(value)"#))
+    }
+
+    @Test(arguments: [("available", true, 0), ("available", false, 1), ("paused", false, 1), ("stopped", false, 0)])
+    func `a writer is down if its endpoint does not listen`(status: String, isListening: Bool, value: Int) throws {
+        let endpoint = """
+            {"id": "demo", "kind": "writer", "host": "h", "port": 1, "isListening": \(isListening), "connections": 0,
+             "waiting": 0}
+            """
+        let lines = try Self.lines(status: status, endpoints: endpoint)
+        #expect(lines.contains(#"WriterDown{DBClusterIdentifier="demo"} \#(value)"#))
     }
 
     @Test func `storage gauges compare the copies within each protection group`() throws {

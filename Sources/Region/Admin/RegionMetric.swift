@@ -23,7 +23,7 @@ enum RegionMetric: String, CaseIterable {
         case .auroraReplicaLagMinimum: "The shortest lag of a cluster's readers, in milliseconds."
         case .instanceAvailable: "1 if the instance is available or paused."
         case .engineRestarts: "How often the instance has restarted its engine."
-        case .writerDown: "1 unless the cluster is available, paused or stopped on request."
+        case .writerDown: "1 if clients cannot reach a writer, unless the cluster was stopped on request."
         case .failovers: "The cluster's failovers, requested or not."
         case .failoverMilliseconds: "How long the cluster's latest failover took."
         case .backupFailed: "1 if the latest backup failed, or has finished no upload for five minutes."

@@ -31,9 +31,7 @@ extension StatusReport {
                 if let restarts = instance.restarts { text.add(.engineRestarts, own, restarts) }
             }
             // A writer that is locked, or stopped because its engine is missing, has no sample of its own.
-            let isDown =
-                cluster.status == .stopped ? cluster.reason != nil : ![.available, .paused].contains(cluster.status)
-            text.add(.writerDown, labels, isDown ? 1 : 0)
+            text.add(.writerDown, labels, cluster.outage == nil ? 0 : 1)
             text.add(.failovers, labels, cluster.failover?.number ?? 0)
             if let last = cluster.failover?.milliseconds { text.add(.failoverMilliseconds, labels, last) }
             text.add(.backupFailed, labels, cluster.backupTrouble == nil ? 0 : 1)

@@ -93,6 +93,8 @@ package struct StatusReport: Codable, Sendable {
         /// URLs that reach the writer through any surviving machine of the region: one multi-host URL, or one URL per
         /// machine if clients accept only a single host. Omitted if unavailable.
         package var machineURLs: [String]?
+        /// Why machines that are up do not serve those URLs; omitted if all do.
+        package var machineTroubles: [String]?
         /// The major version of PostgreSQL; omitted for MariaDB.
         package var majorVersion: Int?
         /// The latest major version upgrade; omitted if there was none.
@@ -299,6 +301,16 @@ extension StatusReport.Cluster {
     /// What a caller that waits for `isReady` is waiting for.
     package var progress: String {
         reason ?? (status == .available && writerEndpoint?.isPending == true ? "no endpoint yet" : status.rawValue)
+    }
+
+    /// Why clients cannot use a cluster that is meant to serve them; nil if they can, or if it was stopped on request.
+    package var outage: String? {
+        switch status {
+        case .stopped: reason
+        case .available, .paused:
+            writerEndpoint.flatMap { $0.isListening ? nil : $0.reason ?? "no endpoint yet" }
+        default: reason ?? status.rawValue
+        }
     }
 
     /// Whether the cluster is paused and will resume when a client connects.

@@ -41,8 +41,8 @@ package final class HostAgent: Sendable {
     let standing: Mutex<Standing>
     /// Whether the directory's owner has told this host to stop.
     private let isDismissed = Atomic(false)
-    /// The endpoint process's latest report.
-    let endpointReport = Mutex<EndpointReport?>(nil)
+    /// The endpoint process's latest report, and when it arrived.
+    let endpointReport = Mutex<(report: EndpointReport, at: ContinuousClock.Instant)?>(nil)
     let disk = DiskProbe()
     let heartbeatWrites = DiskQueue()
     /// Signalled when a process exits.
@@ -267,7 +267,7 @@ package final class HostAgent: Sendable {
             SignalWaiter.requestStop()
         case .status: reply.region = status()
         case .endpoints:
-            endpointReport.withLock { $0 = request.endpoints }
+            endpointReport.withLock { $0 = request.endpoints.map { ($0, .now) } }
             reply.topology = topology
         default: throw RegionError.isHost(of: invitation.zone)
         }
@@ -452,7 +452,8 @@ package final class HostAgent: Sendable {
                     role: keeper.role, pid: keeper.pid, restarts: keeper.restarts, residentBytes: keeper.residentBytes,
                     heldBy: keeper.heldBy, reason: keeper.reason,
                     isWaiting: waiting.withLock { $0.contains(keeper.role) })
-            }, instances: [:], endpoints: endpointReport.withLock { $0 }, disk: disk.trouble)
+            }, instances: [:], endpoints: endpointReport.withLock { $0.map { $0.report.aged(by: $0.at.elapsed) } },
+            disk: disk.trouble)
         do { report.instances = try instances() } catch { report.instancesProblem = "\(error)" }
         return report
     }

@@ -154,7 +154,8 @@ extension Supervisor {
                 masterKey: volumes.first { $0.id == record.volume }?.dataKey.customerKey,
                 activityStream: own.compactMap { $0.settings[ActivityIdentity.setting] }.first
                     .flatMap { ActivityIdentity($0)?.cluster },
-                allowed: record.allowed, machineURLs: machineURLs(of: record), majorVersion: record.majorVersion,
+                allowed: record.allowed, machineURLs: machineURLs(of: record),
+                machineTroubles: machineTroubles(of: record), majorVersion: record.majorVersion,
                 upgrade: record.upgrade, created: record.created, apiName: record.apiName,
                 instanceAPINames: apiNames.isEmpty ? nil : apiNames, hasTokenLogins: record.logins == nil ? nil : true)
         }

@@ -36,6 +36,8 @@ package final class Supervisor: Sendable {
     }
     /// The endpoint process's latest report.
     let endpointReport = Mutex(EndpointReport(endpoints: []))
+    /// When that report arrived, by the `awake` clock.
+    let endpointHeard = Mutex(Duration.zero)
     /// Serialises control plane commands, resealing after a key rotation, and the completion of a node replacement.
     let commandLock = Mutex<Void>(())
     /// Serialises failovers.

@@ -20,7 +20,7 @@ struct Status: ParsableCommand {
     @OptionGroup var region: RegionOptions
     @Flag(help: "Print JSON.") var json = false
     @Flag(help: "Print metrics in the Prometheus text format.") var metrics = false
-    @Flag(help: "Fail if a running cluster is not available, or writes lack a quorum. No effect on a zone's host.")
+    @Flag(help: "Fail if a cluster that should run is unusable, or writes lack a quorum. No effect on a zone's host.")
     var check = false
 
     func validate() throws { if json, metrics { throw ValidationError("use either --json or --metrics") } }
@@ -35,11 +35,10 @@ struct Status: ParsableCommand {
             show(report)
         }
         guard check, report.host == nil else { return }
-        if let obstacle = report.quorumObstacle { throw obstacle }
-        guard report.hasStarted else {
-            throw RegionError(
-                "the region is running, but is not available: \(report.progressText)",
-                remedy: "see its logs, or end injected faults with `borealis fault heal`")
+        try report.checkHasStarted()
+        for cluster in report.clusters {
+            guard let outage = cluster.outage else { continue }
+            throw RegionError("cluster \(cluster.label) is not available: \(outage)", remedy: "see the region's logs")
         }
     }
 
@@ -98,6 +97,7 @@ struct Status: ParsableCommand {
         for instance in cluster.members where cluster.masterKey != nil && instance.isCacheEncrypted == false {
             warn("  \(instance.id): its file system cannot encrypt its local cache (ext4: `tune2fs -O encrypt`)")
         }
+        for trouble in cluster.machineTroubles ?? [] { warn("  \(cluster.id) is not reachable through \(trouble)") }
         for endpoint in cluster.endpoints ?? [] {
             if let reason = endpoint.reason, !endpoint.isListening { warn("  \(endpoint.id): \(reason)") }
         }

@@ -144,7 +144,8 @@ extension Supervisor {
 
     /// The latest reports of all machines' endpoint processes.
     var endpointReports: [EndpointReport.Endpoint] {
-        endpointReport.withLock { $0 }.endpoints + hosts.values.flatMap { $0.report?.endpoints?.endpoints ?? [] }
+        let own = endpointReport.withLock { $0 }.aged(by: awake.now - endpointHeard.withLock { $0 })
+        return own.endpoints + hosts.values.flatMap { $0.report?.endpoints?.endpoints ?? [] }
     }
 
     /// Where a cluster's writer is reached through any machine of the region, for the status.
@@ -160,6 +161,16 @@ extension Supervisor {
             settings.host = host
             return settings.adapter.url
         }
+    }
+
+    /// Why some of the `machineURLs` do not work; nil if nothing is known against them.
+    func machineTroubles(of cluster: ClusterRecord) -> [String]? {
+        guard let machines = try? setup.machineEndpoints()[cluster.id] else { return nil }
+        let reports = endpointReports
+        let troubles = machines.compactMap { machine in
+            reports.first { $0.id == machine.id }?.reason.map { "\(machine.host): \($0)" }
+        }
+        return troubles.isEmpty ? nil : troubles
     }
 
     /// The endpoints of a cluster, for the status.

@@ -21,6 +21,7 @@ extension Supervisor {
 
     /// Stores a report from the endpoint process.
     func take(_ report: EndpointReport) {
+        endpointHeard.withLock { $0 = awake.now }
         let waited = endpointReport.withLock { known in
             defer { known = report }
             return known.waiting
