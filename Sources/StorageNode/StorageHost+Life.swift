@@ -189,6 +189,7 @@ extension StorageHost {
         while !isStopping {
             Thread.sleep(forTimeInterval: 0.1)
             ticks += 1
+            lastProgress.store(bx_monotonic_ns(), ordering: .relaxed)
             // The layer thread cannot do this while it waits for a merge or a disk, which is when it matters most.
             noteBytesHeld()
             // Not on every tick: creating a journal file on a full disk is wasted work.

@@ -53,6 +53,8 @@ package final class StorageHost: Sendable {
     let server = Mutex<StorageServer?>(nil)
     /// Added to each flush by a fault.
     let delayMilliseconds = Atomic<Int>(0)
+    /// When there was last a flush or a gossip tick, in nanoseconds. Both stop while the journal's disk hangs.
+    let lastProgress = Atomic<Int64>(.max)
     /// Estimated bytes not yet in layers, across all groups; a hint for back-pressure.
     let tailBytes = Atomic<Int>(0)
     /// The tails are nearly full but no layer can be cut, so appenders would wait forever. The writer's allocation
@@ -323,6 +325,7 @@ package final class StorageHost: Sendable {
             guard !entries.isEmpty else { return true }
             delayFlush()
             let isDone = write(entries, to: &device)
+            lastProgress.store(bx_monotonic_ns(), ordering: .relaxed)
             state.withLock { state in
                 if isDone { acknowledge(segments, in: &state) } else { putBack(entries, segments, in: &state) }
             }

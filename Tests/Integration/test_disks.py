@@ -75,16 +75,17 @@ class HungDisk:
         self.image.remove()
 
 
-# The layout, what breaks, and the affected nodes. In `zones`, a process's whole disk fills up, including its journal.
+# The layout, what breaks, and the affected nodes. In `zones`, a process's whole disk fails, including its journal.
 CASES = {
     "full-compact": (FullDisk, "compact", "storage/storage/b2", 96, ["b2"]),
     "full-zones": (FullDisk, "zones", "storage/storage-b", 320, ["b1", "b2"]),
     "failing-compact": (BrokenDisk, "compact", "storage/storage/b2", 0, ["b2"]),
     "hung-compact": (HungDisk, "compact", "storage/storage/b2", 512, ["b2"]),
+    "hung-zones": (HungDisk, "zones", "storage/storage-b", 512, ["b1", "b2"]),
 }
 
 
-@pytest.mark.long("full-compact", "hung-compact")
+@pytest.mark.long("full-compact", "hung-compact", "hung-zones")
 @pytest.mark.parametrize("case", CASES)
 def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
     """The volume stays up and clients keep committing. The node recovers automatically when its disk does."""

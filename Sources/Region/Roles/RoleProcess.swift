@@ -331,7 +331,7 @@ package final class RoleProcess: Sendable {
     private func status(isBrief: Bool = false) -> ProcessStatus {
         ProcessStatus(
             role: configuration.role, pid: getpid(), uptimeSeconds: started.elapsed / .seconds(1),
-            nodes: isBrief ? [] : host?.statusWithFreeSpace() ?? [],
+            nodes: isBrief ? [] : host?.statusWithDisks() ?? [],
             instances: instances.map { $0.status(isBrief: isBrief) })
     }
 

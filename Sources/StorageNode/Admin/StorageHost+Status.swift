@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Files
 internal import Foundation
 internal import LayerStore
@@ -172,10 +173,18 @@ extension StorageHost {
         }
     }
 
-    /// Like `status`, but also queries the file systems, which a failover should not wait for.
-    package func statusWithFreeSpace() -> [NodeStatus] {
-        status().map { node in
+    /// Like `status`, but also tells how the disks are doing, which a failover should not wait for.
+    ///
+    /// A hung journal is reported only here. Its nodes still have their data, so no replacement may take them for lost.
+    package func statusWithDisks() -> [NodeStatus] {
+        let limit = bx_monotonic_ns() - Int64(configuration.diskTimeoutSeconds) * 1_000_000_000
+        let hang =
+            lastProgress.load(ordering: .relaxed) < limit ? StorageFailure.timeout(in: configuration.directory) : nil
+        return status().map { node in
             var node = node
+            if let hang, node.state == .up {
+                (node.state, node.reason) = (.failed, "\(hang) (the node resumes when its journal's disk responds)")
+            }
             let directory = nodeDirectory(node.node)
             let layers = disk(of: node.node).perform { DiskSpace(at: directory) } ?? nil
             node.freeBytes = [DiskSpace(at: configuration.directory), layers].compactMap { $0?.free }.min()
