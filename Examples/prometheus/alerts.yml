@@ -47,3 +47,12 @@ groups:
         expr: BackupDamaged == 1
         labels: {severity: warning}
         annotations: {summary: "Backups of {{ $labels.DBClusterIdentifier }} have lost objects."}
+      - alert: BorealisBackupCleanupFailed
+        expr: BackupCleanupFailed == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations: {summary: "Backups are neither expired nor checked for lost objects."}
+      - alert: BorealisProcessKeepsFailing
+        expr: increase(ProcessRestarts[10m]) > 5
+        labels: {severity: warning}
+        annotations: {summary: "Process {{ $labels.Process }} keeps restarting."}

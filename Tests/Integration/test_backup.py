@@ -462,6 +462,18 @@ def test_a_snapshot_passes_over_damaged_copies(make_region):
 
 
 @pytest.mark.long
+def test_a_check_for_lost_objects_that_fails_is_reported(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "kept")
+    region.down()
+    (region.directory / "backups/snapshots/kept.json").write_text("{")
+    region.up()
+    region.wait("the failure is reported", lambda status: "kept" in status.get("backupCleanupTrouble", ""))
+    assert "BackupCleanupFailed 1" in region.command("status", "--metrics").stdout
+
+
+@pytest.mark.long
 def test_lost_objects_are_reported_and_uploaded_again(make_region):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

@@ -18,7 +18,8 @@ import Testing
             {"id": "a2", "az": "a", "pid": null, "state": "up", "scl": null,
                 "detail": \(detail("a2", scls: [4000]))},
             {"id": "b2", "az": "b", "pid": null, "state": "down", "scl": null}],
-         "processes": [], "layout": "compact", "directory": "/d", "uptimeSeconds": 1, "faults": []}
+         "processes": [{"role": "proxy-p", "pid": null, "state": "restarting", "restarts": 7}],
+         "backupCleanupTrouble": "damaged", "layout": "compact", "directory": "/d", "uptimeSeconds": 1, "faults": []}
         """
 
     /// The status of a node with one segment per SCL, in groups 0, 1 and so on.
@@ -62,7 +63,8 @@ import Testing
             #"EngineRestarts{DBClusterIdentifier="demo",DBInstanceIdentifier="demo-1",Role="WRITER"} 2"#,
             #"Failovers{DBClusterIdentifier="demo"} 3"#, #"FailoverMilliseconds{DBClusterIdentifier="demo"} 900"#,
             #"VolumeDurableLSN{DBClusterIdentifier="demo"} 4096"#, #"BackupFailed{DBClusterIdentifier="demo"} 1"#,
-            #"BackupDamaged{DBClusterIdentifier="demo"} 1"#,
+            #"BackupDamaged{DBClusterIdentifier="demo"} 1"#, "BackupCleanupFailed 1",
+            #"ProcessRestarts{Process="proxy-p"} 7"#,
             #"StorageNodeUp{StorageNode="a1",AvailabilityZone="a"} 1"#,
             #"StorageNodeUp{StorageNode="b2",AvailabilityZone="b"} 0"#,
         ] { #expect(lines.contains(line), "\(line)") }
@@ -117,7 +119,7 @@ import Testing
             } else if line.hasPrefix("# TYPE ") {
                 announced.append(String(line.split(separator: " ")[2]))
             } else {
-                #expect(line.prefix { $0 != "{" } == announced.last ?? "")
+                #expect(line.prefix { !"{ ".contains($0) } == announced.last ?? "")
             }
         }
         #expect(Set(announced).count == announced.count)

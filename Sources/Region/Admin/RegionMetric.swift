@@ -4,9 +4,10 @@
 enum RegionMetric: String, CaseIterable {
     case auroraReplicaLag, auroraReplicaLagMaximum, auroraReplicaLagMinimum
     case instanceAvailable, engineRestarts, writerDown, failovers, failoverMilliseconds
-    case backupFailed, backupDamaged
+    case backupFailed, backupDamaged, backupCleanupFailed
     case volumeDurableLSN, volumeBytesUsed, writeQuorumLost, volumeCopiesUp
     case storageNodeUp, storageNodeFreeBytes, storageNodeLagBytes
+    case processRestarts
 
     /// Capitalized, as in CloudWatch.
     var name: String { rawValue.prefix(1).uppercased() + rawValue.dropFirst() }
@@ -14,7 +15,7 @@ enum RegionMetric: String, CaseIterable {
     /// The lines that precede its samples.
     var header: String { "# HELP \(name) \(help)\n# TYPE \(name) \(isCounter ? "counter" : "gauge")\n" }
 
-    private var isCounter: Bool { [.engineRestarts, .failovers, .volumeDurableLSN].contains(self) }
+    private var isCounter: Bool { [.engineRestarts, .failovers, .volumeDurableLSN, .processRestarts].contains(self) }
 
     private var help: String {
         switch self {
@@ -28,6 +29,7 @@ enum RegionMetric: String, CaseIterable {
         case .failoverMilliseconds: "How long the cluster's latest failover took."
         case .backupFailed: "1 if the latest backup failed, or has finished no upload for five minutes."
         case .backupDamaged: "1 if the cluster's backups are known to be damaged."
+        case .backupCleanupFailed: "1 if backups could not be expired or checked for lost objects."
         case .volumeDurableLSN: "The position up to which the volume's log is durable, in bytes."
         case .volumeBytesUsed: "The disk space of one copy of the volume."
         case .writeQuorumLost: "1 while the writer's commits wait for storage."
@@ -35,6 +37,7 @@ enum RegionMetric: String, CaseIterable {
         case .storageNodeUp: "0 if the node is down, full or failed."
         case .storageNodeFreeBytes: "Free disk space for the node's journal or layers, whichever is less."
         case .storageNodeLagBytes: "How far the node is behind its most advanced peer, in log bytes."
+        case .processRestarts: "How often a process of the region has been restarted."
         }
     }
 }

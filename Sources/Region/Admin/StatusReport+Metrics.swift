@@ -52,6 +52,12 @@ extension StatusReport {
             }
             if let lag = lags.max() { text.add(.storageNodeLagBytes, labels, Int(clamping: lag)) }
         }
+        text.add(.backupCleanupFailed, [], backupCleanupTrouble == nil ? 0 : 1)
+        // A machine that is out of contact reports no restarts. Its count would seem to jump when it is back.
+        for process in processes where process.machine == nil || process.pid != nil || process.restarts > 0 {
+            let machine = process.machine.map { [("Machine", $0)] } ?? []
+            text.add(.processRestarts, [("Process", process.role)] + machine, process.restarts)
+        }
         return text.text
     }
 
@@ -117,7 +123,7 @@ private struct MetricsText {
     mutating func add(_ metric: RegionMetric, _ labels: [(name: String, value: String)], _ value: Int) {
         // Names of clusters, instances and nodes have no character that would have to be escaped.
         let list = labels.map { "\($0.name)=\"\($0.value)\"" }.joined(separator: ",")
-        samples[metric, default: []].append("\(metric.name){\(list)} \(value)\n")
+        samples[metric, default: []].append("\(metric.name)\(list.isEmpty ? "" : "{\(list)}") \(value)\n")
     }
 
     var text: String {

@@ -246,6 +246,8 @@ package struct StatusReport: Codable, Sendable {
     package var failedDisks: [String: String]?
     /// Why copies of the metadata are out of date, by storage process; omitted if none is known to be.
     package var staleCopies: [String: String]?
+    /// Why backups are neither expired nor checked for lost objects; omitted if they are.
+    package var backupCleanupTrouble: String?
     /// When the region's certificate authority expires, in ISO 8601; omitted until its last year.
     package var authorityExpiry: String?
     /// The clusters that do not run because of `--no-demo` or `--engine`; omitted if there are none.

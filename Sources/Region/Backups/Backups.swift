@@ -152,6 +152,9 @@ final class Backups: Sendable {
 
     static var now: UInt64 { Date().microseconds }
 
+    /// Why the latest cleanup failed, which also looks for lost objects; nil if it succeeded.
+    var cleanupTrouble: String? { state.withLock { $0.untidiness } }
+
     /// Why a volume's latest backup failed or is stuck; nil if neither.
     func trouble(of volume: VolumeID) -> String? {
         guard let known = state.withLock({ $0.volumes[volume] }) else { return nil }
@@ -237,7 +240,8 @@ final class Backups: Sendable {
         do {
             // Snapshots and final backups cannot count on a later backup to replace lost objects.
             let known = state.withLock { $0.volumes[id] } ?? Volume()
-            let isChecked = isPinned || known.lastWrite != nil || !known.lost.isEmpty || known.isNewestBroken
+            let mayLackObjects = !known.lost.isEmpty || known.isNewestBroken || cleanupTrouble != nil
+            let isChecked = isPinned || known.lastWrite != nil || mayLackObjects
             let points = try send(id, atLeast: lsn, checkingIdleGroups: isChecked)
             guard let newest = points.last else {
                 throw RegionError("there is no restore point of \(cluster.id)", remedy: "try again")

@@ -34,6 +34,7 @@ extension Supervisor {
             (report.supervisor, report.servesAtMachines) = (address.description, setup.servesAtMachines)
             if !isBrief { report.misrouting = MachineNetwork.misrouting(from: address.host, to: peers) }
         }
+        report.backupCleanupTrouble = backups.cleanupTrouble
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
         let downZones = RegionDefaults.zones.filter(isDown(zone:))
         if !downZones.isEmpty { report.downZones = downZones }
