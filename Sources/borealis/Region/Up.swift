@@ -73,17 +73,23 @@ struct Up: ParsableCommand {
         // In the foreground, progress lines take the place of the default level.
         logger.logLevel = background || log.level != .info ? log.level : .warning
         let supervisor: Supervisor
+        var lockHolder: Supervisor?
         do {
             supervisor = try Supervisor(
                 options, executable: Executable.path(), environment: ProcessInfo.processInfo.environment,
                 logger: logger)
+            lockHolder = supervisor
             try supervisor.start()
         } catch let error as Superseded {
             logger.warning("\(error)")
             try start.become(.host)
         } catch  where successor {
             logger.error("this machine cannot run the region", metadata: ["error": "\(error)"])
-            try Supervisor.resign(region.directory, logger: logger)
+            if let lockHolder {
+                try lockHolder.retire()
+            } else {
+                try Supervisor.resign(region.directory, logger: logger)
+            }
             try start.become(.host)
         }
         if !background {
