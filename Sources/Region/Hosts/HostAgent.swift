@@ -203,9 +203,10 @@ package final class HostAgent: Sendable {
 
     /// Instances first, because their engines still need the storage nodes.
     private func stop(isHurried: Bool) {
+        let all = keepers
+        for keeper in all where !keeper.hostsNodes { _ = keeper.beginEnd() }
         waiting.withLock { $0 = [] }
         permissions.signal()
-        let all = keepers
         all.filter { !$0.hostsNodes }.forEachAtOnce {
             $0.stop(timeoutSeconds: isHurried ? Self.hurriedStopSeconds : Supervisor.instanceStopSeconds)
         }
@@ -239,6 +240,7 @@ package final class HostAgent: Sendable {
         _ = try? signalEngine(of: role, SIGKILL)
         waiting.withLock { _ = $0.insert(role) }
         news.signal()
+        if children.withLock({ $0[role] })?.isEnding == true { return permitRestart(of: role) }
         while true {
             let seen = permissions.value
             guard waiting.withLock({ $0.contains(role) }) else { return }
@@ -372,6 +374,7 @@ package final class HostAgent: Sendable {
             guard let keeper = children.withLock({ $0[role] }) else { return nil }
             // Otherwise the process would start with the host. An instance's settings are still needed for its cleanup.
             if keeper.hostsNodes { unlink(directory.configuration(role)) }
+            _ = keeper.beginEnd()
             permitRestart(of: role)
             keeper.stop(timeoutSeconds: seconds)
             children.withLock { $0[role] = nil }

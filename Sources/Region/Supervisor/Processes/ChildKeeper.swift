@@ -108,7 +108,7 @@ final class ChildKeeper: RoleKeeper {
 
     private func run() {
         var backoff = Backoff(longest: longestPause)
-        while !state.withLock({ $0.isStopping }) {
+        while !state.withLock({ $0.isStopping || $0.isEnding }) {
             guard state.withLock({ $0.heldBy == nil }), obstacle() == nil else {
                 usleep(20_000)
                 continue
