@@ -120,9 +120,11 @@ extension Supervisor {
         }
         if let failure { throw failure }
         faults.withLock { $0.subtract(healed) }
-        for record in try setup.metadata.instances() where healed.instancesDown.contains(record.id) && record.isRunning
-        {
-            try adopt(record, keyKnown: true)
+        if !healed.instancesDown.isEmpty {
+            try exclusively {
+                let killed = try setup.metadata.instances().filter { healed.instancesDown.contains($0.id) }
+                for record in killed where record.isRunning { try adopt(record, keyKnown: true) }
+            }
         }
         return "all zones, nodes and instances are started; disks and network are back to normal"
     }

@@ -76,6 +76,8 @@ extension Supervisor {
             try setup.replaceIncompleteVolume(of: cluster.id)
             try setup.saveRoles()
         }
-        if let writer = try setup.metadata.instance(cluster.writer), writer.isRunning { try adopt(writer) }
+        try exclusively {
+            if let writer = try setup.metadata.instance(cluster.writer), writer.isRunning { try adopt(writer) }
+        }
     }
 }
