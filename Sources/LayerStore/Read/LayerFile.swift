@@ -114,7 +114,7 @@ final class LayerFile: Sendable {
 
     // MARK: - Chunks
 
-    /// Whether something is known to be wrong with the layer as a whole.
+    /// What is wrong with the layer as a whole; nil if nothing is known to be.
     var damage: String? { trouble.withLock { $0 } }
 
     /// Everything that needs the layer throws `damaged` from now on.

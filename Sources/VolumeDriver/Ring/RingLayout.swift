@@ -17,7 +17,7 @@ struct RingLayout {
 
     let logBytes: Int
     let fileSlots: Int
-    /// The number of sections in the map area.
+    /// The length of the map area, in places of 8 bytes.
     let places: Int
     /// Whether the file table is small enough to be fully preallocated.
     let isTableSmall: Bool

@@ -168,7 +168,7 @@ extension Supervisor {
             }
             if let report = host.report {
                 do {
-                    try end(report, on: host, &retries)
+                    try removeStrays(in: report, on: host, &retries)
                     // The same trouble may have held up its copy.
                     if trouble.take() != nil { setup.copies.retry() }
                 } catch {
@@ -182,7 +182,7 @@ extension Supervisor {
         }
     }
 
-    private func end(_ report: HostReport, on host: RemoteMachine, _ retries: inout RetrySchedule) throws {
+    private func removeStrays(in report: HostReport, on host: RemoteMachine, _ retries: inout RetrySchedule) throws {
         guard try !host.line.isAhead() else {
             // The start would have been refused. Engines could commit to a volume that their cluster has left.
             // But a confirmed host may have this run's changes, and an election would then erase either host's copy.

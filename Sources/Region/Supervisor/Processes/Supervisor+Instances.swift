@@ -15,7 +15,8 @@ extension Supervisor {
         guard try setup.mayRun(record), !faults.withLock({ $0.instancesDown.contains(record.id) }),
             !memory.withLock({ $0.resuming.contains(record.id) })
         else { return }
-        // Settings are a verdict. A successor of this supervisor may have chosen the writer that fenced this one.
+        // A fenced writer takes new settings as permission to retake its volume, and a successor of this supervisor may
+        // have chosen the writer that fenced it.
         guard isInCharge || heard(of: record.id)?.status.watch.isFenced != true else { return }
         let settings = try setup.instance(record)
         guard let key = try setup.volumeKey(settings.volume) else {
