@@ -152,6 +152,7 @@ def test_a_hung_endpoint_process_is_reported(make_region):
         until("the check fails", lambda: "endpoint process does not answer" in region.command(
             "status", "--check", check=False).stderr)
         assert 'WriterDown{DBClusterIdentifier="demo"} 1' in region.command("status", "--metrics").stdout
+        assert "does not answer" in region.up("--reuse", check=False).stderr
     finally:
         os.kill(process, signal.SIGCONT)
     until("the check passes", lambda: region.command("status", "--check", check=False).returncode == 0)

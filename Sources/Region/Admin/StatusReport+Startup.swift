@@ -12,13 +12,18 @@ extension StatusReport {
         return isAvailable && nodes.count { $0.state == .up } >= needed
     }
 
-    /// - Throws: unless the region has started and has a write quorum
-    package func checkHasStarted() throws {
+    /// - Parameter excused: clusters in these conditions may have an outage
+    /// - Throws: unless the region has started, has a write quorum, and no cluster has an outage
+    package func checkIsUsable(excusing excused: Set<Condition> = []) throws {
         if let quorumObstacle { throw quorumObstacle }
         guard hasStarted else {
             throw RegionError(
                 "the region is running, but is not available: \(progressText)",
                 remedy: "see its logs, or end injected faults with `borealis fault heal`")
+        }
+        for cluster in clusters where !excused.contains(cluster.status) {
+            guard let outage = cluster.outage else { continue }
+            throw RegionError("cluster \(cluster.label) is not available: \(outage)", remedy: "see the region's logs")
         }
     }
 

@@ -34,12 +34,7 @@ struct Status: ParsableCommand {
         } else {
             show(report)
         }
-        guard check, report.host == nil else { return }
-        try report.checkHasStarted()
-        for cluster in report.clusters {
-            guard let outage = cluster.outage else { continue }
-            throw RegionError("cluster \(cluster.label) is not available: \(outage)", remedy: "see the region's logs")
-        }
+        if check, report.host == nil { try report.checkIsUsable() }
     }
 
     private func show(_ report: StatusReport) {

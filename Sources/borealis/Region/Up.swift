@@ -158,13 +158,19 @@ struct Up: ParsableCommand {
         let (directory, role, pacer) = (region.directory, ControlConfiguration.role, StatusPacer())
         let end = ContinuousClock.now + .seconds(10)
         var failure: String?
+        var earlierRestarts: Int?
         while ContinuousClock.now < end {
             if FileLock.holder(directory.controlLock) != nil,
                 let keys = try? AccessKeys.load(directory.accessKeys), ControlRole.isListening(keys)
             {
                 return keys
             }
-            failure = (try? region.status())?.processes.first { $0.role == role }?.reason ?? failure
+            if let process = (try? region.status())?.processes.first(where: { $0.role == role }) {
+                // The reason is shown only between two attempts, which a poll may miss.
+                let hasExited = process.restarts > earlierRestarts ?? .max
+                failure = process.reason ?? failure ?? (hasExited ? "see \(directory.log(role))" : nil)
+                earlierRestarts = process.restarts
+            }
             pacer.pause()
         }
         if let failure {
@@ -206,7 +212,7 @@ struct Up: ParsableCommand {
 
     private func checkRunning() throws -> StatusReport {
         let report = try region.status()
-        if report.host == nil { try report.checkHasStarted() }
+        if report.host == nil { try report.checkIsUsable(excusing: [.stopped, .locked]) }
         if !json { print("the region is already running: to change its options, stop it first") }
         return report
     }
