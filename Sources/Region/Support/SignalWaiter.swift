@@ -16,7 +16,11 @@ package struct SignalWaiter: Sendable {
         var hangUp = sigaction()
         sigaction(SIGHUP, nil, &hangUp)
         // No handler has been installed yet, so any non-default disposition is `SIG_IGN`.
-        let numbers = [SIGINT, SIGTERM] + (hangUp.__sigaction_handler.sa_handler == nil ? [SIGHUP] : [])
+        self.init(only: [SIGINT, SIGTERM] + (hangUp.__sigaction_handler.sa_handler == nil ? [SIGHUP] : []))
+    }
+
+    /// Receives these signals instead, even if they are ignored. `requestStop` is not for such a process.
+    package init(only numbers: [Int32]) {
         var set = sigset_t()
         sigemptyset(&set)
         for number in numbers { sigaddset(&set, number) }

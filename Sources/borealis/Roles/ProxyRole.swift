@@ -52,6 +52,8 @@ struct ProxyRole: ParsableCommand {
         @Flag(help: "Validate the configuration and exit.") var check = false
 
         func run() throws {
+            // The file may change as soon as it has been read, and that is signalled only once.
+            let hangups = SignalWaiter(only: [SIGHUP])
             let configuration = try ProxyRole.load(config)
             guard !check else {
                 do { try ProxyService.check(configuration) } catch { throw ValidationError("\(error)") }
@@ -60,7 +62,7 @@ struct ProxyRole: ParsableCommand {
             let logger = Logger(label: "proxy")
             let prometheus = PrometheusMetrics()
             MetricsSystem.bootstrap(prometheus)
-            let (changes, hangups) = reloads(logger)
+            let changes = reloads(on: hangups, logger)
             let done = DispatchSemaphore(value: 0)
             let failure = Mutex<(any Error)?>(nil)
             Task {
@@ -73,23 +75,22 @@ struct ProxyRole: ParsableCommand {
                 done.signal()
             }
             done.wait()
-            hangups.cancel()
             if let error = failure.withLock({ $0 }) { throw error }
         }
 
         /// Reloads the configuration file on each SIGHUP. An invalid file changes nothing.
-        private func reloads(_ logger: Logger) -> (AsyncStream<ProxyConfiguration>, any DispatchSourceSignal) {
+        private func reloads(on hangups: SignalWaiter, _ logger: Logger) -> AsyncStream<ProxyConfiguration> {
             let (stream, continuation) = AsyncStream.makeStream(of: ProxyConfiguration.self)
-            signal(SIGHUP, SIG_IGN)
-            let source = DispatchSource.makeSignalSource(signal: SIGHUP, queue: .global())
-            let path = config
-            source.setEventHandler {
-                do { continuation.yield(try ProxyRole.parse(Self.content(of: path, logger), of: path)) } catch {
-                    logger.error("reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
+            startThread("reload") { [path = config] in
+                while true {
+                    _ = hangups.wait()
+                    do { continuation.yield(try ProxyRole.parse(Self.content(of: path, logger), of: path)) } catch {
+                        logger.error(
+                            "reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
+                    }
                 }
             }
-            source.activate()
-            return (stream, source)
+            return stream
         }
 
         /// Waits until the file can be read. A proxy that is out of descriptors gets no second signal, and must not go
