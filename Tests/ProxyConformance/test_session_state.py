@@ -452,6 +452,14 @@ def test_quotes_follow_standard_conforming_strings(cluster, conforming, reasons)
         assert cluster.no_pins()
 
 
+def test_a_pin_does_not_show_a_string_with_an_escaped_quote(cluster):
+    with cluster.connect() as c:
+        c.execute("SET standard_conforming_strings = off")
+        c.execute(r"SELECT 'a\'secret', pg_advisory_lock(1)")
+        assert [p["statement"] for p in cluster.pins()] == ["SELECT ?, pg_advisory_lock(?)"]
+    assert cluster.no_pins()
+
+
 def test_notifications_reach_a_listener(cluster):
     listener, sender = cluster.connect(), cluster.connect()
     listener.execute("LISTEN news")

@@ -130,7 +130,7 @@ extension PostgresClientSession {
         let offset = start - input.readerIndex
         let effects = input.withUnsafeReadableBytes {
             let text = UnsafeRawBufferPointer(rebasing: $0[offset..<max(offset, offset + end - start)])
-            return classifier.classify(text).marked(with: text)
+            return classifier.classify(text).marked(with: text, backslashes: classifier.backslashes)
         }
         if let database = effects.single?.vacates { databaseToVacate = database }
         return effects

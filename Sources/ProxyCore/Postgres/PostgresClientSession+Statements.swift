@@ -52,7 +52,7 @@ extension PostgresClientSession {
                 guard effects.count == 1, !pins.contains(.processState) else {
                     // Leave it as it is, and stay on this backend. From then on only the server knows all names.
                     detail.effects[offset].pins.insert(.processState)
-                    detail.effects[offset].fingerprint = text.withUnsafeBytes { Fingerprint.of($0) }
+                    detail.effects[offset].fingerprint = fingerprint(of: text)
                     continue
                 }
                 if statements.isFull {
@@ -196,6 +196,10 @@ extension PostgresClientSession {
         return true
     }
 
+    private func fingerprint(of text: [UInt8]) -> String {
+        text.withUnsafeBytes { Fingerprint.of($0, backslashes: classifier.backslashes) }
+    }
+
     /// Prepares a text that names SQL-level statements. Those differ between clients and may be missing on other
     /// backends, so the text is prepared for this client alone, and the client is pinned.
     private func parseNaming(
@@ -204,7 +208,7 @@ extension PostgresClientSession {
     ) {
         let input = turn.input
         var text = input.getBytes(at: textStart, length: textEnd - textStart) ?? []
-        pin(.processState, by: text.withUnsafeBytes { Fingerprint.of($0) })
+        pin(.processState, by: fingerprint(of: text))
         // Each execution of a PREPARE creates its statement again, under the client's own name on this backend.
         let isNew = if case .prepare(let made, _)? = list.first?.kind { statements.find(made) == nil } else { false }
         let names = ExpectationDetail()

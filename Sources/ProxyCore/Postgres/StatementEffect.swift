@@ -106,9 +106,9 @@ public enum ScriptEffects: Equatable, Sendable {
     }
 
     /// Returns the effects with the fingerprint of `text` set on each one that pins.
-    func marked(with text: UnsafeRawBufferPointer) -> ScriptEffects {
+    func marked(with text: UnsafeRawBufferPointer, backslashes: Bool) -> ScriptEffects {
         guard case .statements(var effects) = self, effects.contains(where: { !$0.pins.isEmpty }) else { return self }
-        let fingerprint = Fingerprint.of(text)
+        let fingerprint = Fingerprint.of(text, backslashes: backslashes)
         for index in effects.indices where !effects[index].pins.isEmpty { effects[index].fingerprint = fingerprint }
         return .statements(effects)
     }

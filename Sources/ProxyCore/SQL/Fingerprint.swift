@@ -2,12 +2,13 @@
 
 /// A statement's text with its constants replaced by `?`, for showing what pinned a session.
 ///
-/// At most `limit` bytes; what a client typed as data does not appear in it.
+/// It ends with the token that reaches `limit` bytes. What a client typed as data does not appear in it.
 public enum Fingerprint {
     public static let limit = 160
 
-    public static func of(_ text: UnsafeRawBufferPointer) -> String {
-        var scanner = PostgresScanner(text)
+    /// - Parameter backslashes: `standard_conforming_strings` is off
+    public static func of(_ text: UnsafeRawBufferPointer, backslashes: Bool = false) -> String {
+        var scanner = PostgresScanner(text, backslashes: backslashes)
         var result = ""
         var previousWord = false
         while result.utf8.count < limit {
