@@ -8,6 +8,12 @@ extension String {
 
     package var isASCII: Bool { utf8.allSatisfy { $0 < 0x80 } }
 
+    /// Folded as PostgreSQL folds identifiers and the names of parameters.
+    package var lowercasedASCII: String {
+        let capitals = UInt8(ascii: "A")...UInt8(ascii: "Z")
+        return String(decoding: utf8.map { capitals.contains($0) ? $0 | 0x20 : $0 }, as: UTF8.self)
+    }
+
     /// The UTF-8 bytes in hexadecimal, as MySQL's `HEX` returns them.
     package var hexUTF8: String { utf8.uppercaseHexadecimal }
 

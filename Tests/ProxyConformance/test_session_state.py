@@ -613,10 +613,12 @@ def test_a_backend_is_not_lent_inside_the_initial_querys_transaction(cluster):
 
 def test_idle_backends_do_not_block_statements_on_their_database(cluster):
     """The test runners of Django and Rails create, clone and drop a database in this way."""
-    with cluster.connect(user="postgres", password="pw") as admin:
+    with cluster.connect(user="postgres", password="pw", client_encoding="UTF8") as admin:
         admin.execute("CREATE DATABASE first")
+        admin.execute("CREATE DATABASE Ärger")
         for database, text in [("first", 'CREATE DATABASE "Second" TEMPLATE = first'),
-                               ("Second", 'DROP DATABASE IF EXISTS "Second"'), ("first", "DROP DATABASE first")]:
+                               ("Second", 'DROP DATABASE IF EXISTS "Second"'), ("first", "DROP DATABASE first"),
+                               ("Ärger", "DROP DATABASE ÄRGER")]:
             with cluster.connect(dbname=database) as c:
                 c.execute("SELECT 1")
             admin.execute(text)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// A lexer for PostgreSQL's SQL that knows just enough to find statements and the words in them.
 ///
 /// It follows <https://www.postgresql.org/docs/current/sql-syntax-lexical.html>: quoted strings (standard, E'',
@@ -156,21 +158,11 @@ public struct PostgresScanner: ScannedText {
         return spells(range.lowerBound..<(range.lowerBound + prefix.utf8CodeUnitCount), prefix)
     }
 
-    /// An identifier as the server folds it: unquoted to lower case, quoted without its quotes.
+    /// An identifier as the server folds it: unquoted with ASCII in lower case, quoted without its quotes.
     public func name(_ range: Range<Int>) -> String {
         let raw = string(range)
-        guard raw.hasPrefix("\"") else { return raw.lowercased() }
-        var folded = ""
-        var quotes = 0
-        for character in raw.dropFirst().dropLast() {
-            if character == "\"" {
-                quotes += 1
-                if quotes % 2 == 0 { continue }
-            } else {
-                quotes = 0
-            }
-            folded.append(character)
-        }
-        return folded
+        guard raw.hasPrefix("\"") else { return raw.lowercasedASCII }
+        return raw.dropFirst().dropLast().split(separator: "\"\"", omittingEmptySubsequences: false)
+            .joined(separator: "\"")
     }
 }
