@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import NIOCore
+
 /// Assigns the interchangeable backend connections of one pool to clients.
 ///
 /// Clients are served in FIFO order. Connections are reused in LIFO order, so that surplus ones age and are closed.
@@ -52,17 +54,14 @@ public struct PoolMachine {
 
     public var limits: Limits
     private var idle: [Idle] = []
-    /// A queue with gaps: `head` is the first that may be live; cancelled waiters have id -1.
-    private var waiters: [Waiter] = []
-    private var head = 0
-    private var live = 0
+    private var waiters = CircularBuffer<Waiter>()
     public private(set) var opening = 0
     public private(set) var leased = 0
 
     public init(limits: Limits) { self.limits = limits }
 
     public var idleCount: Int { idle.count }
-    public var waiting: Int { live }
+    public var waiting: Int { waiters.count }
     public var total: Int { idle.count + leased + opening }
 
     /// Leases `wanting` if it is idle, and otherwise the connection with the highest `rank`. Ties go to the most
@@ -70,15 +69,14 @@ public struct PoolMachine {
     public mutating func request(
         _ waiter: WaiterID, now: Int64, wanting: ConnectionID? = nil, best: Int = 1, rank: (ConnectionID) -> Int
     ) -> Request {
-        if live == 0, !idle.isEmpty {
+        if waiters.isEmpty, !idle.isEmpty {
             let same = wanting.flatMap { id in idle.lastIndex { $0.id == id } }
             let found = idle.remove(at: same ?? favourite(best: best, rank))
             leased += 1
             return .lease(found.id)
         }
-        guard live < limits.waiters else { return .refuse }
+        guard waiting < limits.waiters else { return .refuse }
         waiters.append(Waiter(id: waiter, since: now))
-        live += 1
         return .wait(open: wantsMore)
     }
 
@@ -100,7 +98,7 @@ public struct PoolMachine {
     private static let looked = 32
 
     /// Whether a connection should be opened for waiting clients.
-    public var wantsMore: Bool { live > opening && total < limits.connections }
+    public var wantsMore: Bool { waiting > opening && total < limits.connections }
 
     public mutating func willOpen() { opening += 1 }
 
@@ -120,37 +118,11 @@ public struct PoolMachine {
             leased -= 1
             return .close
         }
-        if let waiter = nextWaiter() { return .lease(to: waiter.id) }
+        if let waiter = waiters.popFirst() { return .lease(to: waiter.id) }
         leased -= 1
         idle.append(Idle(id: id, since: now))
         return .park
     }
-
-    private mutating func nextWaiter() -> Waiter? {
-        guard !waiters.isEmpty else { return nil }
-        while head < waiters.count {
-            let waiter = waiters[head]
-            head += 1
-            compact()
-            if waiter.id >= 0 {
-                live -= 1
-                return waiter
-            }
-        }
-        waiters.removeAll(keepingCapacity: true)
-        head = 0
-        return nil
-    }
-
-    /// Removes the consumed entries at the front of the queue once they make up more than half of it.
-    private mutating func compact() {
-        guard head > 64, head * 2 > waiters.count else { return }
-        waiters.removeFirst(head)
-        head = 0
-    }
-
-    /// How much of the queue is kept in memory, gaps included.
-    public var queueSlots: Int { waiters.count }
 
     /// A leased connection is gone.
     public mutating func lost() { leased -= 1 }
@@ -169,32 +141,22 @@ public struct PoolMachine {
 
     /// Removes a client from the queue.
     public mutating func cancel(_ waiter: WaiterID) {
-        guard let index = waiters.indices.dropFirst(head).first(where: { waiters[$0].id == waiter }) else { return }
-        waiters[index].id = -1
-        live -= 1
+        if let index = waiters.firstIndex(where: { $0.id == waiter }) { waiters.remove(at: index) }
     }
 
     /// Removes and returns the waiters that have reached the borrow timeout.
     public mutating func expire(now: Int64) -> [WaiterID] {
         var expired: [WaiterID] = []
-        while head < waiters.count {
-            let waiter = waiters[head]
-            if waiter.id >= 0 {
-                guard now - waiter.since >= limits.borrowTimeout else { break }
-                live -= 1
-                expired.append(waiter.id)
-            }
-            head += 1
+        while let first = waiters.first, now - first.since >= limits.borrowTimeout {
+            expired.append(waiters.removeFirst().id)
         }
-        compact()
         return expired
     }
 
     /// Removes and returns all waiters; for errors that waiting cannot fix.
     public mutating func dismissAll() -> [WaiterID] {
-        var all: [WaiterID] = []
-        while let waiter = nextWaiter() { all.append(waiter.id) }
-        return all
+        defer { waiters.removeAll() }
+        return waiters.map(\.id)
     }
 
     /// Idle connections to close now: too many for too long, or unused for the maximum age.

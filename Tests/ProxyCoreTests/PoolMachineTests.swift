@@ -74,7 +74,6 @@ import Testing
             _ = machine.expire(now: Int64(id))
         }
         #expect(machine.waiting == 50)
-        #expect(machine.queueSlots < 200)
     }
 
     @Test func `old and superfluous connections are closed`() {
