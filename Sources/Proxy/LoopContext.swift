@@ -76,7 +76,7 @@ final class LoopContext {
 
     /// Disconnects the clients of removed listeners.
     func close(listeners names: Set<String>, group: GroupContext) {
-        for client in everybody where client.group === group && names.contains(client.listenerName) { client.close() }
+        for client in everybody where client.group === group && names.contains(client.listener.name) { client.close() }
     }
 
     /// Whether one more client of this address may begin to log in now.
@@ -129,11 +129,11 @@ final class LoopContext {
     /// Assigns the client a process ID: the proxy's number in the high bits, then a number that encodes the loop.
     func register(_ client: ClientConnection) -> UInt32? {
         guard clients.count < max(1, configuration.maxClients / loopCount) else { return nil }
-        let range: UInt32 = 1 << 23
+        let range: UInt32 = 1 << ClientRouter.clientBits
         let loops = UInt32(loopCount)
         for _ in 0..<1_000_000 {
             nextClient = (nextClient + 1) % (range / loops)
-            let number = UInt32(configuration.proxyID) << 23 | (nextClient * loops + UInt32(index))
+            let number = UInt32(configuration.proxyID) << ClientRouter.clientBits | (nextClient * loops + UInt32(index))
             if clients[number] == nil, number & (range - 1) != 0 {
                 clients[number] = client
                 forget(client)
@@ -176,7 +176,7 @@ final class LoopContext {
         var snapshot = MetricsSnapshot()
         for (name, endpoint) in endpoints { snapshot.endpoints[name] = endpoint.metrics }
         for client in clients.values {
-            let name = client.listenerName
+            let name = client.listener.name
             snapshot.endpoints[name]?.clientConnections += 1
         }
         snapshot.rest = metrics

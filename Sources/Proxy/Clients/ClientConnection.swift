@@ -56,7 +56,6 @@ class ClientConnection: RelayEnd {
     final var id: Int { Int(number) }
     /// Any write may close the connection, if the client has reset it.
     final var isClosed: Bool { if case .closed = stage { true } else { false } }
-    final var listenerName: String { listener.name }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext, stage: Stage) {
         self.listener = listener
@@ -184,6 +183,14 @@ class ClientConnection: RelayEnd {
         buffer = nil
         take(early)
         drive()
+    }
+
+    // MARK: Writing
+
+    /// Sends whatever the session has produced for the client.
+    @inline(__always)
+    final func send(_ out: inout RelayOutput) {
+        if let bytes = out.take() { write(bytes, flush: true) }
     }
 
     // MARK: Login

@@ -10,6 +10,9 @@ import NIOCore
 /// A request completes only once the server has handled it. Drivers wait for that before they send their next
 /// statement, which it could otherwise hit.
 final class ClientRouter: Sendable {
+    /// The low bits of a client's number, which tell it from the other clients of its proxy.
+    static let clientBits = 23
+
     private let configuration: NIOLockedValueBox<ProxyConfiguration>
     private let loops: NIOLockedValueBox<[NIOLoopBound<LoopContext>]> = .init([])
 
@@ -20,13 +23,13 @@ final class ClientRouter: Sendable {
     func configure(_ configuration: ProxyConfiguration) { self.configuration.withLockedValue { $0 = configuration } }
 
     private func loop(of number: UInt32) -> NIOLoopBound<LoopContext> {
-        loops.withLockedValue { $0[Int(number & (1 << 23 - 1)) % $0.count] }
+        loops.withLockedValue { $0[Int(number & (1 << Self.clientBits - 1)) % $0.count] }
     }
 
     /// Routes a cancel request to the client with that number, if the secret matches; completes on `eventLoop`.
     func cancel(_ number: UInt32, secret: [UInt8], on eventLoop: any EventLoop) -> EventLoopFuture<Void> {
         let (own, peers) = configuration.withLockedValue { ($0.proxyID, $0.peers) }
-        let proxy = Int(number >> 23)
+        let proxy = Int(number >> Self.clientBits)
         guard proxy == own else {
             guard let peer = peers[proxy] else { return eventLoop.makeSucceededVoidFuture() }
             return CancelSender.send(to: peer, processID: number, secret: secret, on: eventLoop).map { _ in }
@@ -41,7 +44,7 @@ final class ClientRouter: Sendable {
         _ number: UInt32, user: String, of group: GroupShared, queryOnly: Bool, on eventLoop: any EventLoop
     ) -> EventLoopFuture<KillOutcome> {
         let (own, peers, admins) = configuration.withLockedValue { ($0.proxyID, $0.peers, $0.adminUsers) }
-        let proxy = Int(number >> 23)
+        let proxy = Int(number >> Self.clientBits)
         guard proxy == own else {
             return eventLoop.makeSucceededFuture(peers[proxy].map { .elsewhere($0) } ?? .unknown)
         }

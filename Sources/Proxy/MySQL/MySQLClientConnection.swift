@@ -320,7 +320,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
                     resumeReads()
                 }
                 return
-            case .backend(let last): return demand(session, last: last)
+            case .backend(let last):
+                return borrow(from: pool, settings: session.settings, last: last ? lastBackend : nil, now: noteAsked())
             case .reader:
                 endpoint.metrics.readsSplit += 1
                 return borrow(from: pool?.readers, settings: session.settings, now: noteAsked())
@@ -330,10 +331,6 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             case .releaseForReset: giveUpBackend()
             }
         }
-    }
-
-    private func demand(_ session: MySQLClientSession, last: Bool) {
-        borrow(from: pool, settings: session.settings, last: last ? lastBackend : nil, now: noteAsked())
     }
 
     /// Resets or discards a backend whose session state is no longer needed.
@@ -391,7 +388,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         var out = RelayOutput()
         let loss = session?.refuse(error, toClient: &out)
         lastActive = Uptime.now()
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         if loss == .fatal { close() } else { drive() }
     }
 
@@ -411,7 +408,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         case .internalDone: break
         }
         let step = session.advance(outcome, toClient: &out)
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         perform(step)
     }
 
@@ -528,7 +525,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         var out = RelayOutput()
         let loss = session.backendLost(error, toClient: &out)
         if connection.isGarbled { return close() }
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         switch loss {
         case .fatal: close()
         case .answered, .unnoticed:
@@ -605,7 +602,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         stage = .open
         var out = RelayOutput()
         session?.answerKill(error, toClient: &out)
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         takeEarlyBytes()
         drive()
     }

@@ -15,6 +15,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     private(set) var session: PostgresClientSession?
     private(set) var database = ""
     private var login: PostgresClientLogin?
+    private var startup: StartupParameters?
     /// From the configuration that the login was checked against. A reload may replace that before the login ends.
     private var loginCredentials: BackendCredentials?
     /// Likewise, whether the user was an administrator then.
@@ -116,8 +117,6 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
-    private var startup: StartupParameters?
-
     private func authenticate(_ parameters: StartupParameters) {
         switch register() {
         case .tooFast: return reject(.fatal("53300", "too many logins per second from this address"))
@@ -196,8 +195,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             welcome(from: known, initial)
             return
         }
-        makeSession(
-            settings: initial, reported: [:], in: pool)
+        makeSession(settings: initial, reported: [:], in: pool)
         isWelcoming = true
         isWaiting = true
         borrow(from: pool, settings: initial)
@@ -362,7 +360,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             backend.send(bytes)
             if !backend.isWritable { pauseReads() }
         }
-        if let bytes = toClient.take() { write(bytes, flush: true) }
+        send(&toClient)
         if readsPaused, backend.isWritable, session.pendingBytes <= ClientConnection.readAhead { resumeReads() }
         if session.takeSilentEnd() {
             perform(session.advance(.ready, toClient: &toClient))
@@ -427,7 +425,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         case .internalDone: break
         }
         let step = session.advance(outcome, toClient: &out)
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         perform(step)
     }
 
@@ -439,21 +437,12 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             if session?.terminated == true { close() }
         case .sendInternal(let bytes): backend?.send(bytes)
         case .release:
-            let now = noteAnswered()
-            if let connection = backend {
-                backend = nil
-                connection.resumeReads()
-                lender?.release(connection, now: now)
-            }
+            releaseBackend(now: noteAnswered())
             if isWelcoming { finishWelcome() }
             resumeReads()
             if session?.pending != nil, backend == nil { drive() }
         case .reroute:
-            if let connection = backend {
-                backend = nil
-                connection.resumeReads()
-                lender?.release(connection)
-            }
+            releaseBackend(now: Uptime.now())
             endpoint.metrics.readsRerouted += 1
             drive()
         case .fail(let error):
@@ -468,6 +457,12 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
+    private func releaseBackend(now: Int64) {
+        guard let connection = backend.take() else { return }
+        connection.resumeReads()
+        lender?.release(connection, now: now)
+    }
+
     func backendLost(_ connection: PostgresBackendConnection) {
         backend = nil
         guard let session else { return }
@@ -479,7 +474,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         var out = RelayOutput()
         let loss = session.backendLost(error, toClient: &out)
         if connection.isGarbled { return close() }
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         switch loss {
         case .fatal:
             error.severity = "FATAL"
@@ -515,7 +510,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         guard let session, session.cancelWaiting(&out) else { return }
         lender?.cancelRequest(self)
         isWaiting = false
-        if let bytes = out.take() { write(bytes, flush: true) }
+        send(&out)
         resumeReads()
         drive()
     }
