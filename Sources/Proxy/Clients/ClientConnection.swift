@@ -171,7 +171,7 @@ class ClientConnection: RelayEnd {
         case .admin(let console):
             listener.state.gather(on: loop.eventLoop).assumeIsolated().whenSuccess { state in
                 let (answer, finished) = console.answer(state)
-                if let answer { self.write(answer, flush: true) }
+                if answer.readableBytes > 0 { self.write(answer, flush: true) }
                 if finished { self.close() }
             }
         }

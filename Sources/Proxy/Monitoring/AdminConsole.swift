@@ -17,12 +17,12 @@ final class AdminConsole {
     func receive(_ bytes: ByteBuffer) { input.writeImmutableBuffer(bytes) }
 
     /// Answers what has arrived; true when the connection should be closed.
-    func answer(_ state: ProxyState.Part) -> (ByteBuffer?, Bool) {
+    func answer(_ state: ProxyState.Part) -> (ByteBuffer, Bool) {
         var out = ByteBuffer()
         while let header = try? input.postgresHeader(at: input.readerIndex), header.total <= input.readableBytes {
             let index = input.readerIndex
             defer { input.moveReaderIndex(forwardBy: header.total) }
-            if header.kind == FrontendMessage.terminate { return (nil, true) }
+            if header.kind == FrontendMessage.terminate { return (out, true) }
             guard header.kind == FrontendMessage.query,
                 let (text, _) = input.postgresString(at: index + 5, limit: index + header.total)
             else {
@@ -32,7 +32,7 @@ final class AdminConsole {
             run(text, state, &out)
         }
         input.discardReadBytes()
-        return (out.readableBytes > 0 ? out : nil, input.readableBytes > 1 << 16)
+        return (out, input.readableBytes > 1 << 16)
     }
 
     private func run(_ text: String, _ state: ProxyState.Part, _ out: inout ByteBuffer) {
