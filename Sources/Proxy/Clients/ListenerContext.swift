@@ -95,10 +95,3 @@ final class ListenerContext: Sendable {
         }
     }
 }
-
-/// What the proxy could not do, and why.
-struct ProxyError: Error, CustomStringConvertible {
-    let description: String
-
-    init(_ attempt: String, _ cause: any Error) { description = "\(attempt): \(cause)" }
-}

@@ -96,7 +96,7 @@ extension ProxyConfiguration {
             var engine: Engine?
             var targets: [Address]?
             var targetsFile: String?
-            var targetTLS: PostgresBackendLogin.TLSMode?
+            var targetTLS: BackendTLSMode?
             var targetCA: String?
             var listeners: [Listener]
             var users: [User]

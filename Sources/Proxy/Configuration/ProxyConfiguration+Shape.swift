@@ -127,7 +127,7 @@ extension ProxyConfiguration.File {
 
     private static let group = Shape.mapping([
         Group.CodingKeys.name: .text, .engine: .choice(of: ProxyConfiguration.Engine.self), .targets: .list(address),
-        .targetsFile: .text, .targetTLS: .choice(of: PostgresBackendLogin.TLSMode.self), .targetCA: .text,
+        .targetsFile: .text, .targetTLS: .choice(of: BackendTLSMode.self), .targetCA: .text,
         .listeners: .list(listener), .users: .list(user), .pool: pool,
         .health: .mapping([Health.CodingKeys.user: .text, .password: .text, .database: .text]),
         .iam: .mapping([

@@ -159,7 +159,7 @@ package struct ProxyConfiguration: Sendable {
         package var targets: [Address] = []
         /// A file with a JSON list of targets, read again when it changes; it replaces `targets`.
         package var targetsFile: String?
-        package var targetTLS = PostgresBackendLogin.TLSMode.disable
+        package var targetTLS = BackendTLSMode.disable
         /// A PEM file with the CA of the targets' certificates; nil accepts any certificate.
         package var targetCA: String?
         package var listeners: [Listener] = []

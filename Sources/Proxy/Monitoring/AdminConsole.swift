@@ -17,7 +17,7 @@ final class AdminConsole {
     func receive(_ bytes: ByteBuffer) { input.writeImmutableBuffer(bytes) }
 
     /// Answers what has arrived; true when the connection should be closed.
-    func answer(_ state: ProxyState.Part) -> (ByteBuffer, Bool) {
+    func answer(_ state: ProxySnapshot) -> (ByteBuffer, Bool) {
         var out = ByteBuffer()
         while let header = try? input.postgresHeader(at: input.readerIndex), header.total <= input.readableBytes {
             let index = input.readerIndex
@@ -35,7 +35,7 @@ final class AdminConsole {
         return (out, input.readableBytes > 1 << 16)
     }
 
-    private func run(_ text: String, _ state: ProxyState.Part, _ out: inout ByteBuffer) {
+    private func run(_ text: String, _ state: ProxySnapshot, _ out: inout ByteBuffer) {
         let words = text.lowercased().split { !$0.isLetter }
         let subject = words.first == "show" ? words.dropFirst().first.map(String.init) : nil
         guard let (columns, rows) = AdminConsole.table(subject ?? "", state) else {
@@ -59,12 +59,12 @@ final class AdminConsole {
     ]
 
     /// The columns and rows of a subject; nil if it is unknown. Also serves `GET /pins` and similar requests.
-    static func table(_ subject: String, _ state: ProxyState.Part) -> ([String], [[String?]])? {
+    static func table(_ subject: String, _ state: ProxySnapshot) -> ([String], [[String?]])? {
         guard let columns = columns[subject] else { return nil }
         return (columns, rows(subject, state))
     }
 
-    private static func rows(_ subject: String, _ state: ProxyState.Part) -> [[String?]] {
+    private static func rows(_ subject: String, _ state: ProxySnapshot) -> [[String?]] {
         switch subject {
         case "pins":
             state.clients.filter { !$0.pins.isEmpty }.map {

@@ -59,7 +59,7 @@ final class MetricsEndpoint: ChannelInboundHandler {
 
     /// The content type and body of the response; nil if there is no such route.
     private static func content(
-        for request: HTTPRequestHead, _ state: ProxyState.Part, _ prometheus: PrometheusMetrics
+        for request: HTTPRequestHead, _ state: ProxySnapshot, _ prometheus: PrometheusMetrics
     ) -> (String, ByteBuffer)? {
         guard request.method == .GET else { return nil }
         let subject = String(request.uri.dropFirst().prefix { $0 != "?" })

@@ -4,15 +4,16 @@ import NIOCore
 import ProxyCore
 import Synchronization
 
+/// The state of one loop, or of all, at one moment.
+struct ProxySnapshot: Sendable {
+    var metrics = MetricsSnapshot()
+    var clients: [ClientSummary] = []
+    var pools: [[String?]] = []
+    var targets: [[String?]] = []
+}
+
 /// Collects the state of every loop for the metrics endpoint and the admin console.
 final class ProxyState: Sendable {
-    struct Part: Sendable {
-        var metrics = MetricsSnapshot()
-        var clients: [ClientSummary] = []
-        var pools: [[String?]] = []
-        var targets: [[String?]] = []
-    }
-
     private let loops: Mutex<[NIOLoopBound<LoopContext>]> = Mutex([])
     private let knownName: Mutex<String>
     private let metrics = MetricsReport()
@@ -28,10 +29,10 @@ final class ProxyState: Sendable {
     func attach(_ loop: NIOLoopBound<LoopContext>) { loops.withLock { $0.append(loop) } }
 
     /// The combined current state of all loops; completes on `eventLoop`.
-    func gather(on eventLoop: any EventLoop) -> EventLoopFuture<Part> {
+    func gather(on eventLoop: any EventLoop) -> EventLoopFuture<ProxySnapshot> {
         let answers = loops.withLock { $0 }.map { loop in loop.eventLoop.submit { ProxyState.part(of: loop.value) } }
         return EventLoopFuture.whenAllSucceed(answers, on: eventLoop).map { parts in
-            var sum = Part()
+            var sum = ProxySnapshot()
             for part in parts {
                 sum.metrics.add(part.metrics)
                 sum.clients += part.clients
@@ -43,10 +44,10 @@ final class ProxyState: Sendable {
     }
 
     /// Reports the metrics to swift-metrics.
-    func report(_ part: Part) { metrics.give(part.metrics, proxy: name) }
+    func report(_ whole: ProxySnapshot) { metrics.give(whole.metrics, proxy: name) }
 
-    private static func part(of loop: LoopContext) -> Part {
-        var part = Part()
+    private static func part(of loop: LoopContext) -> ProxySnapshot {
+        var part = ProxySnapshot()
         part.metrics = loop.snapshot()
         part.clients = loop.clients.values.map(\.summary).sorted { $0.number < $1.number }
         for group in loop.groups {

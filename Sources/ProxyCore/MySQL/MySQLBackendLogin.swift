@@ -30,7 +30,7 @@ public struct MySQLBackendLogin {
     private var state = State.greeting
     private let credentials: BackendCredentials
     private let capabilities: MySQLCapabilities
-    private let tls: PostgresBackendLogin.TLSMode
+    private let tls: BackendTLSMode
     private let verifiesServer: Bool
     private var reader = MySQLPayloadReader(limit: 1 << 20)
     private var handshake: MySQLHandshake?
@@ -42,7 +42,7 @@ public struct MySQLBackendLogin {
     /// `flags`: those of `MySQLCapabilities.significant` that are wanted. `verifiesServer`: TLS checks the server's
     /// certificate.
     public init(
-        credentials: BackendCredentials, tls: PostgresBackendLogin.TLSMode, flags: MySQLCapabilities,
+        credentials: BackendCredentials, tls: BackendTLSMode, flags: MySQLCapabilities,
         verifiesServer: Bool = false
     ) {
         self.credentials = credentials

@@ -9,12 +9,6 @@ public import PostgresWire
 /// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>. Supports cleartext, md5 and
 /// SCRAM-SHA-256. If the server must be verified and has no TLS, only SCRAM-SHA-256 is allowed.
 public struct PostgresBackendLogin {
-    public enum TLSMode: String, Sendable, Codable, CaseIterable {
-        case disable, prefer, require
-        /// The certificate must also match the host name or the address that was connected to.
-        case verifyFull = "verify-full"
-    }
-
     public enum Action {
         case more
         case send(ByteBuffer)
@@ -39,7 +33,7 @@ public struct PostgresBackendLogin {
     private var state = State.authenticating
     private let credentials: BackendCredentials
     private let database: String
-    private let tls: TLSMode
+    private let tls: BackendTLSMode
     private let clientNonce: String
     /// The server must be verified, and has not been verified by TLS.
     private var isUnverified: Bool
@@ -49,7 +43,7 @@ public struct PostgresBackendLogin {
 
     /// `verifiesServer`: TLS checks the server's certificate.
     public init(
-        credentials: BackendCredentials, database: String, tls: TLSMode, clientNonce: String,
+        credentials: BackendCredentials, database: String, tls: BackendTLSMode, clientNonce: String,
         verifiesServer: Bool = false
     ) {
         self.credentials = credentials

@@ -402,7 +402,7 @@ public final class PostgresBackendSession {
                 internalRows = detail.rows ?? []
                 if detail.isInitialAudit {
                     initialValues = Audit.read(internalRows).settings
-                } else if !detail.error {
+                } else if !detail.hasFailed {
                     internalError = nil
                 }
                 internalFinished = true
@@ -427,7 +427,7 @@ public final class PostgresBackendSession {
         if hasIgnoredSync { mayBeOutOfStep = true }
         if front.swallowed, front.kind == .query {
             if error.code != "42P05", let statement = front.detail?.statement { forget(statement) }
-            front.detail?.error = true
+            front.detail?.hasFailed = true
             // The initial query has not failed just because its audit has.
             if front.detail?.isInitialAudit != true { internalError = error }
             return false

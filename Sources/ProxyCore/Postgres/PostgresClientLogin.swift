@@ -20,17 +20,6 @@ public enum AuthenticationMethod: Sendable {
     case refuse
 }
 
-/// What the proxy logs in with.
-public struct BackendCredentials: Sendable, Hashable {
-    public var user: String
-    public var password: Secret?
-
-    public init(user: String, password: Secret?) {
-        self.user = user
-        self.password = password
-    }
-}
-
 /// A PostgreSQL client from its first byte until it is authenticated.
 ///
 /// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>. The driver feeds bytes to

@@ -57,7 +57,7 @@ public final class ExpectationDetail {
     var rows: [[String?]]?
     /// For the audit that follows a pool's initial query.
     var isInitialAudit = false
-    var error: Bool = false
+    var hasFailed = false
 
     init() {}
 }
