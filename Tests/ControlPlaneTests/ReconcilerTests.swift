@@ -79,6 +79,20 @@ import Testing
         #expect(await plane.proxyStops == stops + 1)
     }
 
+    @Test(.mustEnd) func `the targets of a proxy that keeps exiting are unavailable`() async throws {
+        _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
+        try await make("c", ["i"])
+        try await settle("c")
+        _ = try await fixture.perform("RegisterDBProxyTargets", ["DBProxyName": "p", "DBClusterIdentifiers": ["c"]])
+        try await fixture.reconcile(plane) { $0.proxies["p"]?.registration == nil }
+        for (listens, expected) in [(false, "UNAVAILABLE"), (true, "AVAILABLE")] {
+            await plane.letProxiesListen(listens)
+            try await fixture.reconcile(plane) { ($0.proxies["p"]?.isDown == nil) == listens }
+            let found = try await fixture.perform("DescribeDBProxyTargets", ["DBProxyName": "p"])
+            #expect(found["Targets"]?.list?.compactMap { $0["TargetHealth"]?["State"]?.string } == [expected])
+        }
+    }
+
     @Test(.mustEnd) func `the first instance requested becomes the writer`()
         async throws
     {

@@ -32,6 +32,7 @@ actor ScriptedPlane: DataPlane {
     /// The latest configuration given to a proxy.
     private(set) var proxyConfiguration: Data?
     private(set) var proxyStops = 0
+    private var proxiesListen = true
     /// The master passwords it was given, by cluster.
     private(set) var passwords: [String: String] = [:]
     /// The source of each cluster's data, by cluster name.
@@ -365,8 +366,10 @@ actor ScriptedPlane: DataPlane {
 
     func ensureProxy(_ spec: ProxySpec) async throws -> Bool {
         proxyConfiguration = spec.configuration
-        return true
+        return proxiesListen
     }
+
+    func letProxiesListen(_ listen: Bool) { proxiesListen = listen }
 
     func removeProxy(_ id: String) async throws { proxyStops += 1 }
 }

@@ -124,6 +124,8 @@ extension RDSService {
             ]
         case (_, .available) where proxy.registration != nil:
             ["State": "REGISTERING", "Description": "The target is being registered."]
+        case (_, .available) where proxy.isDown == true:
+            ["State": "UNAVAILABLE", "Reason": "UNREACHABLE", "Description": "The proxy's process is not running."]
         case (_, .available) where instance.isUsable: ["State": "AVAILABLE"]
         case (_, .creating): ["State": "REGISTERING", "Description": "The instance is being created."]
         default:

@@ -69,6 +69,8 @@ package struct ProxyRecord: StateRecord {
     package var target: Target?
     /// Nil once the proxy runs with its target.
     package var registration: Registration?
+    /// Whether its process has run, but does not listen now. Nil means false.
+    package var isDown: Bool?
     /// The proxy's address, once the data plane reports it.
     package var host: String?
     /// The address for other machines; nil if they cannot reach the proxy.

@@ -208,6 +208,10 @@ extension Reconciler {
     ) async throws {
         let leaving = keeper.state.endpoints(of: proxy).filter { $0.status == .deleting }
         let fresh = endpoints.filter { $0.endpoint.status != .available }
+        // A process that is still opening a new listener is not down.
+        let hasListened = proxy.isDown == true || proxy.isSettled && fresh.isEmpty
+        let isDown: Bool? = hasListened && !isRunning ? true : nil
+        if isDown != proxy.isDown { try await keeper.update { $0.proxies[proxy.id]?.isDown = isDown } }
         guard isRunning, !proxy.isSettled || !fresh.isEmpty || !leaving.isEmpty else { return }
         for endpoint in leaving { try await plane.releaseNetworkHost(ofProxy: endpoint.resourceID) }
         try await keeper.update { state in
