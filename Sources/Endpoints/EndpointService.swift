@@ -26,11 +26,14 @@ package final class EndpointService: Sendable {
     /// An address at which an endpoint is reached.
     private struct Place: Hashable {
         var endpoint: String
+        /// May decide how the socket accepts clients, so a change gets a new one.
+        var kind: EndpointTopology.Kind
         var host: String
         var port: Int
 
         init(_ endpoint: EndpointTopology.Endpoint, host: String) {
             self.endpoint = endpoint.id
+            kind = endpoint.kind
             self.host = host
             port = endpoint.port
         }
