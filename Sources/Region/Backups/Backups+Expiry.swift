@@ -115,7 +115,7 @@ extension Backups {
     private func tidy(_ former: FormerVolume, onlyNewest: Bool) throws {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
-        let days = former.keptUntil > ExpiryClock.now ? former.backupDays : nil
+        let days = former.isKept ? former.backupDays : nil
         let left = try expire(former.id, nil, days: days, onlyNewest: onlyNewest)
         state.withLock { $0.volumes[former.id]?.points = left }
         guard left.isEmpty, damage(of: former.id) == nil else { return }
@@ -191,7 +191,7 @@ extension Backups {
         found += try readSnapshots().values.map(\.cluster.dataKey)
         let formers = try setup.metadata.formerVolumes()
         // Only snapshots remain of these volumes.
-        let over = formers.filter { $0.keptUntil <= ExpiryClock.now }.map(\.id)
+        let over = formers.filter { !$0.isKept }.map(\.id)
         for volume in try Set(catalog.volumes() + formers.map(\.id)).subtracting(over) {
             if let note = try catalog.note(of: volume) { found.append(note.dataKey) }
         }

@@ -73,7 +73,7 @@ extension Backups {
         guard let note = try catalog.note(of: volume), !points.isEmpty else { return nil }
         var report = BackupReport.Cluster(
             cluster: note.cluster, volume: "\(volume)", engine: note.engine, isLive: false, points,
-            days: former.first { $0.id == volume && $0.keptUntil > Self.now }?.backupDays ?? 0, reason: nil)
+            days: former.first { $0.id == volume && $0.isKept }?.backupDays ?? 0, reason: nil)
         report.apiName = note.apiName
         return report
     }

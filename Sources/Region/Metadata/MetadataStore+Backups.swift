@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import GRDB
 internal import VolumeDriver
@@ -12,6 +13,9 @@ package struct FormerVolume: Sendable, Equatable {
     package var backupDays: Int
     /// When the last backup other than snapshots expires, in microseconds since 1970.
     package var keptUntil: UInt64
+
+    /// Whether more than its snapshots is still kept.
+    var isKept: Bool { keptUntil > ExpiryClock.now }
 }
 
 /// Records which backups may be deleted. An explicit record is required, because the metadata may be an older copy that
