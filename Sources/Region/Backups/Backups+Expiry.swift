@@ -19,11 +19,9 @@ extension Backups {
 
     /// Pins a restore point that the caller is about to refer to. Returns false if it is gone or being removed.
     func pin(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
-        let isDoomed = state.withLock { state in
-            var known = state.volumes[volume] ?? Volume()
+        let isDoomed = update(volume) { known in
             guard !known.doomed.contains(lsn) else { return true }
             known.pin(lsn)
-            state.volumes[volume] = known
             return false
         }
         return try !isDoomed && catalog.point(lsn, of: volume) != nil
@@ -60,8 +58,8 @@ extension Backups {
             }
         }
         let isNews = state.withLock { state in
-            defer { state.untidiness = trouble }
-            return state.untidiness != trouble
+            defer { state.cleanupTrouble = trouble }
+            return state.cleanupTrouble != trouble
         }
         if let trouble, isNews {
             logger.warning("cannot delete expired backups yet", metadata: ["error": "\(trouble)"])
@@ -72,7 +70,7 @@ extension Backups {
     private func tidy(_ cluster: ClusterRecord, onlyNewest: Bool) throws {
         // A busy cluster has only short pauses between its backups. A first or failing backup may take hours.
         waitUntil(timeout: onlyNewest ? .zero : Self.backupPatience) {
-            let known = state.withLock { $0.volumes[cluster.volume] } ?? Volume()
+            let known = self.known(cluster.volume)
             return known.running == 0 || known.began == nil || known.trouble != nil
         }
         let known = state.withLock { state in
@@ -168,7 +166,7 @@ extension Backups {
         let cached = state.withLock { $0.volumes[volume]?.points ?? [] }
         let (points, lost) =
             try backup?.expire(keeping: choose) ?? catalog.expire(volume, expecting: cached, keeping: choose)
-        let known = state.withLock { exchange(&$0.volumes[volume, default: Volume()].lost, with: lost) }
+        let known = update(volume) { exchange(&$0.lost, with: lost) }
         if known != lost, let damage = damage(of: volume) {
             logger.error("backups have lost objects", metadata: ["error": "\(damage)"])
         }
@@ -179,7 +177,7 @@ extension Backups {
     private func newestIfWhole(of volume: VolumeID) throws -> UInt64 {
         guard let newest = try points(of: volume).last else { return 0 }
         let isWhole = try catalog.isWhole(newest, of: volume)
-        state.withLock { $0.volumes[volume, default: Volume()].isNewestBroken = !isWhole }
+        update(volume) { $0.isNewestBroken = !isWhole }
         return isWhole ? newest.lsn : 0
     }
 

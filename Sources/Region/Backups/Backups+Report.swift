@@ -28,7 +28,7 @@ extension Backups {
         }
         var clusters = try setup.metadata.clusters().map { record in
             let cluster = try setup.metadata.onLastWrittenVolume(record)
-            let known = state.withLock { $0.volumes[cluster.volume] } ?? Volume()
+            let known = self.known(cluster.volume)
             let points = try isFresh ? unlessDamaged { try self.points(of: cluster.volume) } ?? [] : known.points
             var report = BackupReport.Cluster(
                 cluster: cluster.id, volume: "\(cluster.volume)", engine: cluster.engine.rawValue, isLive: true, points,

@@ -111,7 +111,7 @@ final class Backups: Sendable {
         /// Snapshots that are in progress or have failed.
         var requests: [String: SnapshotRequest] = [:]
         /// Why the last `tidy` failed.
-        var untidiness: String?
+        var cleanupTrouble: String?
         /// The `region` of the previous supervisor.
         var predecessor: String?
 
@@ -153,7 +153,14 @@ final class Backups: Sendable {
     static var now: UInt64 { Date().microseconds }
 
     /// Why the latest cleanup failed, which also looks for lost objects; nil if it succeeded.
-    var cleanupTrouble: String? { state.withLock { $0.untidiness } }
+    var cleanupTrouble: String? { state.withLock { $0.cleanupTrouble } }
+
+    func known(_ id: VolumeID) -> Volume { state.withLock { $0.volumes[id] } ?? Volume() }
+
+    /// Changes what is known about a volume. One that was forgotten is known again.
+    func update<Result: Sendable>(_ id: VolumeID, _ change: (inout Volume) -> Result) -> Result {
+        state.withLock { change(&$0.volumes[id, default: Volume()]) }
+    }
 
     /// Why a volume's latest backup failed or is stuck; nil if neither.
     func trouble(of volume: VolumeID) -> String? {
@@ -188,12 +195,10 @@ final class Backups: Sendable {
         let sources = try setup.metadata.clusters().map { try setup.metadata.onLastWrittenVolume($0) }
         for cluster in sources where cluster.state == .available && cluster.backupDays > 0 {
             let end = ends[cluster.volume]
-            let (isDue, isScheduled) = state.withLock { state in
-                var volume = state.volumes[cluster.volume] ?? Volume()
+            let (isDue, isScheduled) = update(cluster.volume) { volume in
                 let isDue = volume.isDue(end)
                 volume.end = end ?? volume.end
                 if isDue { volume.running += 1 }
-                state.volumes[cluster.volume] = volume
                 return (isDue, ContinuousClock.now >= volume.next)
             }
             guard isDue else { continue }
@@ -223,9 +228,9 @@ final class Backups: Sendable {
     ///
     /// - Parameter lsn: the volume's known durable LSN
     func backUp(_ cluster: ClusterRecord, atLeast lsn: LSN) throws -> RestorePoint {
-        state.withLock { state in
-            state.volumes[cluster.volume, default: Volume()].running += 1
-            state.volumes[cluster.volume]?.pinning += 1
+        update(cluster.volume) { volume in
+            volume.running += 1
+            volume.pinning += 1
         }
         defer { state.withLock { $0.volumes[cluster.volume]?.pinning -= 1 } }
         return try makePoint(of: cluster, atLeast: lsn, isPinned: true)
@@ -239,7 +244,7 @@ final class Backups: Sendable {
         defer { state.withLock { $0.volumes[id]?.endBackup() } }
         do {
             // Snapshots and final backups cannot count on a later backup to replace lost objects.
-            let known = state.withLock { $0.volumes[id] } ?? Volume()
+            let known = known(id)
             let mayLackObjects = !known.lost.isEmpty || known.isNewestBroken || cleanupTrouble != nil
             let isChecked = isPinned || known.lastWrite != nil || mayLackObjects
             let points = try send(id, atLeast: lsn, checkingIdleGroups: isChecked)
@@ -412,9 +417,7 @@ final class Backups: Sendable {
         let cluster = try setup.metadata.onLastWrittenVolume(cluster)
         // There is nothing to keep, or no further backup will be made.
         guard cluster.state == .available, cluster.backupDays > 0 else { return }
-        let reason: String? = state.withLock { state in
-            var volume = state.volumes[cluster.volume] ?? Volume()
-            defer { state.volumes[cluster.volume] = volume }
+        let reason: String? = update(cluster.volume) { volume in
             let lastWrite = volume.lastWrite ?? .now
             volume.lastWrite = lastWrite
             if let began = volume.began, began >= lastWrite { return nil }
