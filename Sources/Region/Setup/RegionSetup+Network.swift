@@ -6,6 +6,9 @@ internal import Engines
 internal import Glibc
 internal import NetworkModel
 
+/// A cluster's writer endpoint at the address of one of the region's machines.
+typealias MachineEndpoint = (id: String, host: String)
+
 /// The addresses at which other machines reach the region: an unused range of their network, or one of this machine's
 /// addresses. Endpoints, proxies and the AWS API listen there in addition to loopback; engines do not.
 extension RegionSetup {
@@ -59,7 +62,7 @@ extension RegionSetup {
     }
 
     /// The writer endpoints at the machines' addresses, by cluster. If clusters share a port, the oldest gets them.
-    func machineEndpoints() throws -> [String: [(id: String, host: String)]] {
+    func machineEndpoints() throws -> [String: [MachineEndpoint]] {
         guard servesAtMachines else { return [:] }
         let addresses = RegionDefaults.zones.compactMap { zone in machine(ofZone: zone).map { (zone, $0.host) } }
         let clusters = try metadata.oldestClusters().map { cluster in

@@ -124,6 +124,7 @@ extension Supervisor {
         let instances = answers.values.flatMap(\.instances)
         let known = try setup.metadata.instances()
         let (volumes, fallbacks) = (try setup.metadata.volumes(), try setup.metadata.fallbacks())
+        let machines = try setup.machineEndpoints()
         return try records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
@@ -155,8 +156,8 @@ extension Supervisor {
                 masterKey: volumes.first { $0.id == record.volume }?.dataKey.customerKey,
                 activityStream: own.compactMap { $0.settings[ActivityIdentity.setting] }.first
                     .flatMap { ActivityIdentity($0)?.cluster },
-                allowed: record.allowed, machineURLs: machineURLs(of: record),
-                machineTroubles: machineTroubles(of: record), majorVersion: record.majorVersion,
+                allowed: record.allowed, machineURLs: urls(of: record, at: machines[record.id] ?? []),
+                machineTroubles: troubles(at: machines[record.id] ?? []), majorVersion: record.majorVersion,
                 upgrade: record.upgrade, created: record.created, apiName: record.apiName,
                 instanceAPINames: apiNames.isEmpty ? nil : apiNames, hasTokenLogins: record.logins == nil ? nil : true)
         }

@@ -149,9 +149,9 @@ extension Supervisor {
     }
 
     /// Where a cluster's writer is reached through any machine of the region, for the status.
-    func machineURLs(of cluster: ClusterRecord) -> [String]? {
-        guard let hosts = try? setup.machineEndpoints()[cluster.id]?.map(\.host), !hosts.isEmpty,
-            let writer = try? setup.metadata.instance(cluster.writer),
+    func urls(of cluster: ClusterRecord, at machines: [MachineEndpoint]) -> [String]? {
+        let hosts = machines.map(\.host)
+        guard !hosts.isEmpty, let writer = try? setup.metadata.instance(cluster.writer),
             var settings = try? setup.basicSettings(of: writer)
         else { return nil }
         // postgresql.org/docs/15/libpq-connect.html#LIBPQ-MULTIPLE-HOSTS
@@ -163,9 +163,8 @@ extension Supervisor {
         }
     }
 
-    /// Why some of the `machineURLs` do not work; nil if nothing is known against them.
-    func machineTroubles(of cluster: ClusterRecord) -> [String]? {
-        guard let machines = try? setup.machineEndpoints()[cluster.id] else { return nil }
+    /// Why some of these endpoints do not work; nil if nothing is known against them.
+    func troubles(at machines: [MachineEndpoint]) -> [String]? {
         let reports = endpointReports
         let troubles = machines.compactMap { machine in
             reports.first { $0.id == machine.id }?.reason.map { "\(machine.host): \($0)" }
