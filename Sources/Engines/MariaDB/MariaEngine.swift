@@ -55,13 +55,15 @@ package struct MariaEngine: EngineAdapter {
     private var relayDirectory: String { "\(settings.directory)/relay" }
     private var initFile: String { "\(settings.directory)/init.sql" }
     private var configuration: MariaConfiguration {
-        MariaConfiguration(
-            overrides: settings.overrides, replication: settings.replication,
-            flavour: server?.server.flavour ?? .mariadb)
+        MariaConfiguration(overrides: settings.overrides, replication: settings.replication, flavour: flavour)
+    }
+    private var accounts: MariaAccounts {
+        MariaAccounts(administrator: settings.superuser, password: settings.password, flavour: flavour)
     }
     /// Nil if the binary was removed after `locateBinaries` found it.
     private var server: MySQLServer.Program? { MySQLServer.find(in: settings.binaries) }
-    private var isMySQL: Bool { server?.server.flavour == .mysql }
+    private var flavour: MySQLFlavour { server?.server.flavour ?? .mariadb }
+    private var isMySQL: Bool { flavour == .mysql }
     private var isReader: Bool { settings.replication?.isReader == true }
     private var isSecondary: Bool { settings.replication?.isSecondary == true }
 
@@ -78,7 +80,6 @@ package struct MariaEngine: EngineAdapter {
         try copySourceAuthority()
         if let replication = settings.replication, !isMySQL {
             let statements = MariaReplication(settings: replication, needsTLS: settings.machines != nil).statements
-            let accounts = MariaAccounts(administrator: settings.superuser, password: settings.password)
             try writeOwn(statements + (replication.isReplica ? "" : accounts.restoration), to: initFile)
         }
         try write(configuration, to: optionFile)
@@ -118,20 +119,17 @@ package struct MariaEngine: EngineAdapter {
     /// Runs MariaDB's install script or MySQL's server, then syncs so that the final writes are durable too.
     package func creation(_ mount: EngineMount) throws -> Launch {
         if isSecondary { return try copying(from: settings.replication?.source, mount) }
-        let accounts = "\(settings.directory)/accounts.sql"
+        let statements = "\(settings.directory)/accounts.sql"
         let data = "\(mount.root)/\(dataDirectory)"
-        let found = server
-        let flavour = found?.server.flavour ?? .mariadb
-        let made = MariaAccounts(administrator: settings.superuser, password: settings.password, flavour: flavour)
-        try writeOwn(made.statements, to: accounts)
-        if let found, flavour == .mysql {
-            return filling([found.path] + initialArguments(data: data, accounts: accounts), data: data, mount)
+        try writeOwn(accounts.statements, to: statements)
+        if let server, isMySQL {
+            return filling([server.path] + initialArguments(data: data, statements: statements), data: data, mount)
         }
         let options = "\(settings.directory)/install.cnf"
         try write(configuration.forInstaller, to: options)
         var arguments = [
-            Self.program("mariadb-install-db", in: settings.binaries) ?? "mariadb-install-db",
-            "--defaults-file=\(options)", "--datadir=\(data)", "--extra-file=\(accounts)", "--skip-name-resolve",
+            Self.program(Self.installer, in: settings.binaries) ?? Self.installer,
+            "--defaults-file=\(options)", "--datadir=\(data)", "--extra-file=\(statements)", "--skip-name-resolve",
             "--skip-test-db", "--auth-root-authentication-method=socket", "--sql-safe-updates=0", "--autocommit=1",
         ]
         if let base = baseDirectory { arguments.append("--basedir=\(base)") }
@@ -139,11 +137,15 @@ package struct MariaEngine: EngineAdapter {
         if let plugins = configuration.forInstaller.overrides["plugin_dir"] {
             arguments.append("--plugin-dir=\(plugins)")
         }
-        arguments += configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") } + ["--skip-log-bin"]
+        arguments += argumentsWithoutBinlog
         // A named zone is unknown until the tables are filled.
         arguments.append("--default-time-zone=SYSTEM")
-        let command = MariaTimeZones.loading(into: accounts, before: arguments, binaries: settings.binaries)
+        let command = MariaTimeZones.loading(into: statements, before: arguments, binaries: settings.binaries)
         return filling(command, data: data, mount)
+    }
+
+    private var argumentsWithoutBinlog: [String] {
+        configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") } + ["--skip-log-bin"]
     }
 
     private func filling(_ command: [String], data: String, _ mount: EngineMount) -> Launch {
@@ -153,21 +155,19 @@ package struct MariaEngine: EngineAdapter {
     }
 
     /// MySQL's server makes its files itself, and then runs the statements, without a network.
-    private func initialArguments(data: String, accounts: String) -> [String] {
-        ["--defaults-file=\(optionFile)"] + configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") }
-            + ["--skip-log-bin", "--datadir=\(data)", "--tmpdir=\(temporaryDirectory)"]
-            + (baseDirectory.map { ["--basedir=\($0)"] } ?? []) + ["--initialize-insecure", "--init-file=\(accounts)"]
-            // With 2, it would report success without having written its pages.
-            + ["--innodb-fast-shutdown=1"]
+    private func initialArguments(data: String, statements: String) -> [String] {
+        var arguments = ["--defaults-file=\(optionFile)"] + argumentsWithoutBinlog
+        arguments += ["--datadir=\(data)", "--tmpdir=\(temporaryDirectory)"]
+        if let base = baseDirectory { arguments.append("--basedir=\(base)") }
+        // With a fast shutdown of 2, it would report success without having written its pages.
+        return arguments + ["--initialize-insecure", "--init-file=\(statements)", "--innodb-fast-shutdown=1"]
     }
 
     /// The binlog decides the outcome of transactions left prepared in the volume, but the install program ignores it.
     /// This is therefore an ordinary server, without networking, that exits at the last statement of its init file.
     /// An event that became due in it would be cut off, and count as executed.
     package func adoption(_ mount: EngineMount) throws -> Launch {
-        let made = MariaAccounts(
-            administrator: settings.superuser, password: settings.password, flavour: server?.server.flavour ?? .mariadb)
-        try writeOwn(made.adoption, to: adoptionFile)
+        try writeOwn(accounts.adoption, to: adoptionFile)
         return launch(mount, more: ["--skip-networking", "--event-scheduler=DISABLED", "--init-file=\(adoptionFile)"])
     }
 
@@ -191,13 +191,10 @@ package struct MariaEngine: EngineAdapter {
 
     private func launch(_ mount: EngineMount, more: [String]) -> Launch {
         let data = "\(mount.root)/\(dataDirectory)"
-        let found = server
-        // The volume's files can only be read through the shim, so a script checks that they match the server.
-        let script = BinlogExpiry.script(overrides: settings.overrides) + Self.guardScript
+        let script = BinlogExpiry.script(overrides: settings.overrides) + MariaStartScript.text
         var arguments = [
-            "-c", script, data, found?.server.flavour.title ?? "MariaDB",
-            "\(found?.server.number ?? .max)",
-            found?.path ?? "\(settings.binaries)/mariadbd",
+            "-c", script, data, flavour.title, "\(server?.server.number ?? .max)",
+            server?.path ?? "\(settings.binaries)/mariadbd",
         ]
         arguments += ["--defaults-file=\(optionFile)"] + configuration.pinnedArguments
         arguments.append("--bind-address=\(settings.hosts.joined(separator: ","))")
@@ -209,51 +206,6 @@ package struct MariaEngine: EngineAdapter {
         arguments += more
         return base("/bin/sh", mount, arguments: arguments, output: logFile)
     }
-
-    /// `$0` is the data directory, `$1` the server's flavour, `$2` the newest allowed version of the directory, the
-    /// rest the server's command line. Only MySQL 8 has a `mysql.ibd`. MariaDB may corrupt the files of a newer
-    /// version, but notes only the version that created them, so the script notes the newest that it starts. (MySQL
-    /// itself refuses such files.)
-    ///
-    /// If a server exited without closing its binlog, only the binlog says whether some transactions committed, and the
-    /// server does not start without it. So if the binlog has since been turned off, it stays on for one more run. The
-    /// flag is in the file's first event: mariadb.com/kb/en/2-binlog-event-header, LOG_EVENT_BINLOG_IN_USE_F.
-    /// A server without a binlog expires no old files, so the script deletes them. The last has the GTID position.
-    private static let guardScript = """
-        flavour=$1
-        limit=$2
-        shift 2
-        if [ -e "$0/mysql.ibd" ]; then maker=MySQL; elif [ -d "$0/mysql" ]; then maker=MariaDB; else maker=; fi
-        [ "$maker" = "$flavour" ] || {
-            echo "[ERROR] $0 is not a data directory of $flavour${maker:+, but of $maker} (start the engine that created the volume)" >&2
-            exit 1
-        }
-        for note in "$0/mariadb_upgrade_info" "$0/mysql_upgrade_info" "$0/borealis_server_info"; do
-            [ -e "$note" ] || continue
-            IFS=. read -r major minor rest < "$note"
-            case "$major$minor" in '' | *[!0-9]*) continue ;; esac
-            [ $((major * 1000 + minor)) -le "$limit" ] || {
-                echo "[ERROR] the data directory is from MariaDB $major.$minor, newer than this server (start it with that version: --mariadb-bin)" >&2
-                exit 1
-            }
-        done
-        version=$((limit / 1000)).$((limit % 1000))
-        [ "$flavour" != MariaDB ] || [ "$limit" -ge 1000000 ] || [ "$(cat "$note" 2>/dev/null)" = "$version" ] ||
-            echo "$version" >"$note" || exit
-        last=$(tail -n 1 "$0/binlog.index" 2>/dev/null) && [ -n "$last" ] || exec "$@"
-        case " $* " in *" --log-bin="*) exec "$@" ;; esac
-        last=${last##*/}
-        flags=$(od -An -tu1 -j21 -N1 "$0/$last" 2>/dev/null)
-        [ "$((${flags:-1} & 1))" = 0 ] ||
-            exec "$@" --log-bin=binlog --sync-binlog=1 --binlog-format=ROW --log-bin-trust-function-creators=1 \\
-                --binlog-expire-logs-seconds=\(BinlogExpiry.secondsDefault) --loose-slave-connections-needed-for-purge=0
-        if [ "$(wc -l <"$0/binlog.index")" -le 1 ] || sed -i '$!d' "$0/binlog.index"; then
-            for file in "$0"/binlog.[0-9]*; do
-                case ${file##*/} in "$last"*) ;; *) rm -f "$file" ;; esac
-            done
-        fi
-        exec "$@"
-        """
 
     func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
         let variables = [
