@@ -10,6 +10,9 @@ package struct Account: Sendable, Equatable {
         self.region = region
     }
 
+    /// The ARN of a regional resource of a service.
+    func arn(in service: String, _ resource: String) -> String { "arn:aws:\(service):\(region):\(id):\(resource)" }
+
     /// The availability zone name for one of the data plane's zone letters.
     func zone(_ letter: String) -> String? { zones.first { !letter.isEmpty && $0 == region + letter } }
 

@@ -48,7 +48,7 @@ struct KinesisService: AWSService {
 
     // MARK: - Streams
 
-    private func arn(_ name: String) -> String { "arn:aws:kinesis:\(account.region):\(account.id):stream/\(name)" }
+    private func arn(_ name: String) -> String { account.arn(in: "kinesis", "stream/\(name)") }
 
     private func streamName(_ input: Input) -> String? {
         input.string("StreamName")

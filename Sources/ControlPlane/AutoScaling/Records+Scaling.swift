@@ -62,7 +62,7 @@ extension ScalableTargetRecord {
     func arn(_ account: Account) -> String { account.scalableTargetARN(token) }
 
     func arn(of policy: Policy, _ account: Account) -> String {
-        "arn:aws:autoscaling:\(account.region):\(account.id):scalingPolicy:\(policy.token):resource/rds/\(resourceID)"
+        account.arn(in: "autoscaling", "scalingPolicy:\(policy.token):resource/rds/\(resourceID)")
             + ":policyName/\(policy.name)"
     }
 
@@ -95,7 +95,7 @@ extension ScalableTargetRecord {
 
 extension Account {
     func scalableTargetARN(_ token: String) -> String {
-        "arn:aws:application-autoscaling:\(region):\(id):scalable-target/\(token)"
+        arn(in: "application-autoscaling", "scalable-target/\(token)")
     }
 }
 

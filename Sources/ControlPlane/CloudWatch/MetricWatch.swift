@@ -155,10 +155,10 @@ extension DesiredState {
         var found = MetricStore.Sample(sample.name, sample.unit, sample.value)
         switch sample.subject {
         case .cluster(let id):
-            guard let cluster = clusters.values.first(where: { $0.planeID == id }) else { return nil }
+            guard let cluster = cluster(inPlane: id) else { return nil }
             found.cluster = cluster.id
         case .instance(let id):
-            guard let instance = instances.values.first(where: { $0.planeID == id }),
+            guard let instance = instance(inPlane: id),
                 let cluster = clusters[instance.cluster]
             else { return nil }
             found.instance = instance.id

@@ -93,7 +93,7 @@ extension AlarmRecord {
 
     func arn(_ account: Account) -> String { Self.arnPrefix(account) + id }
 
-    static func arnPrefix(_ account: Account) -> String { "arn:aws:cloudwatch:\(account.region):\(account.id):alarm:" }
+    static func arnPrefix(_ account: Account) -> String { account.arn(in: "cloudwatch", "alarm:") }
 }
 
 extension DesiredState {

@@ -34,7 +34,7 @@ struct ConfigService: HandlerService {
         return try Page(input, Self.pages).answer(rules, as: "ConfigRules", key: \.name) { rule in
             [
                 "ConfigRuleName": .string(rule.name), "ConfigRuleId": .string(rule.name),
-                "ConfigRuleArn": .string("arn:aws:config:\(account.region):\(account.id):config-rule/\(rule.name)"),
+                "ConfigRuleArn": .string(account.arn(in: "config", "config-rule/\(rule.name)")),
                 "Description": .string(rule.description),
                 "Scope": ["ComplianceResourceTypes": AWSValue([rule.resourceType])],
                 "Source": [

@@ -83,5 +83,5 @@ package struct EC2Service: HandlerService {
 }
 
 extension Account {
-    func ec2ARN(_ resource: String) -> String { "arn:aws:ec2:\(region):\(id):\(resource)" }
+    func ec2ARN(_ resource: String) -> String { arn(in: "ec2", resource) }
 }

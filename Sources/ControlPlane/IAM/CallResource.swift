@@ -43,7 +43,7 @@ struct CallResource: Sendable {
         if let secret = state.secret(name, account) {
             self.init(arn: secret.arn(account), tags: secret.tags)
         } else {
-            let arn = "arn:aws:secretsmanager:\(account.region):\(account.id):secret:\(name)-??????"
+            let arn = account.arn(in: "secretsmanager", "secret:\(name)-??????")
             self.init(arn: name.hasPrefix("arn:") ? name : arn)
         }
     }

@@ -85,7 +85,7 @@ package struct Callers: Sendable {
                 context: Principal(holder, in: state, of: account).context(in: account))
         }
         return TokenLogins(
-            region: account.region, resource: "arn:aws:rds-db:\(account.region):\(account.id):dbuser:\(cluster)",
+            region: account.region, resource: account.arn(in: "rds-db", "dbuser:\(cluster)"),
             keys: [TokenLogins.Key(id: first.accessKeyId, secret: first.secretAccessKey)] + others)
     }
 }

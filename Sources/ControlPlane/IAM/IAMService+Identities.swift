@@ -56,7 +56,7 @@ extension IAMService {
             try checkFree(new, in: state)
             let most = Self.counts[kind] ?? 0
             guard state.identities(kind).count < most else {
-                throw fault("LimitExceededException", "Cannot exceed quota for \(kind.noun)sPerAccount: \(most)")
+                throw overQuota("\(kind.noun)sPerAccount", most)
             }
             state.identities[new.id] = new
         }

@@ -115,7 +115,7 @@ extension IAMService {
     private func document(_ input: Input) throws(AWSError) -> IAMPolicy {
         let policy = try policy(input.required("PolicyDocument"))
         guard Self.size(policy.text) <= Self.sizeMax else {
-            throw fault("LimitExceededException", "Cannot exceed quota for PolicySize: \(Self.sizeMax)")
+            throw overQuota("PolicySize", Self.sizeMax)
         }
         return policy
     }
@@ -136,7 +136,7 @@ extension IAMService {
                     "A policy called \(policy.name) already exists. Duplicate names are not allowed.")
             }
             guard state.managedPolicies.count < Self.policiesMax else {
-                throw fault("LimitExceededException", "Cannot exceed quota for PoliciesPerAccount: \(Self.policiesMax)")
+                throw overQuota("PoliciesPerAccount", Self.policiesMax)
             }
             state.managedPolicies[policy.id] = policy
             return ["Policy": describe(policy, in: state)]

@@ -24,7 +24,7 @@ extension IAMService {
         let made = try NewAccessKey(callers.box)
         try await change(.user, input) { user, _ in
             guard user.keys.count < Quota.keysPerUser else {
-                throw fault("LimitExceededException", "Cannot exceed quota for AccessKeysPerUser: \(Quota.keysPerUser)")
+                throw overQuota("AccessKeysPerUser", Quota.keysPerUser)
             }
             user.keys.append(made.key)
         }
@@ -82,8 +82,7 @@ extension IAMService {
                 let group = try service.identity(.group, input, in: state).uniqueID
                 guard !user.groups.contains(group) else { return }
                 guard user.groups.count < Quota.groupsPerUser else {
-                    throw service.fault(
-                        "LimitExceededException", "Cannot exceed quota for GroupsPerUser: \(Quota.groupsPerUser)")
+                    throw service.overQuota("GroupsPerUser", Quota.groupsPerUser)
                 }
                 user.groups.append(group)
             }

@@ -82,9 +82,7 @@ extension IAMService {
             }
             guard !identity.attached.contains(arn) else { return }
             guard identity.attached.count < Quota.policiesPerIdentity else {
-                throw fault(
-                    "LimitExceededException",
-                    "Cannot exceed quota for PoliciesPer\(kind.noun): \(Quota.policiesPerIdentity)")
+                throw overQuota("PoliciesPer\(kind.noun)", Quota.policiesPerIdentity)
             }
             identity.attached.append(arn)
         }

@@ -128,8 +128,12 @@ package struct IAMService: HandlerService {
     /// Merges a call's tags into `old`, keeping one value per key.
     func tags(_ old: [Tag], with input: Input) throws(AWSError) -> [Tag] {
         try TagChange(added: input.tags()).applied(to: old) { _ in
-            fault("LimitExceededException", "Cannot exceed quota for TagsPerResource: \(Quota.tagsPerResource)")
+            overQuota("TagsPerResource", Quota.tagsPerResource)
         }
+    }
+
+    func overQuota(_ name: String, _ most: Int) -> AWSError {
+        fault("LimitExceededException", "Cannot exceed quota for \(name): \(most)")
     }
 }
 

@@ -90,7 +90,7 @@ package struct Principal: Sendable {
     package func databaseUsers(_ names: [String], of proxy: String, in account: Account) -> [String] {
         let context = context(in: account)
         return names.filter { name in
-            let arn = "arn:aws:rds-db:\(account.region):\(account.id):dbuser:\(proxy)/\(name)"
+            let arn = account.arn(in: "rds-db", "dbuser:\(proxy)/\(name)")
             return decide(IAMPolicy.Request("rds-db:connect", on: arn, context: context, isAhead: true)) == .allowed
         }
     }

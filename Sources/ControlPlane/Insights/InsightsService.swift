@@ -65,7 +65,7 @@ struct InsightsService: HandlerService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let id = input.string("Identifier") ?? ""
         let instance = keeper.state.instances.values.first { $0.resourceID == id }
-        let arn = "arn:aws:pi:\(account.region):\(account.id):metrics/rds/\(id)"
+        let arn = account.arn(in: "pi", "metrics/rds/\(id)")
         let key = Self.readingOperations.contains(operation) ? instance?.monitoring?.insights?.masterKey : nil
         var found = [CallResource(arn: arn, tags: instance?.tags ?? [])]
         found += try await keys.resources(of: key, for: ["kms:Decrypt"], via: "rds", in: account)

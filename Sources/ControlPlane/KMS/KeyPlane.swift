@@ -31,7 +31,7 @@ extension KeyPlane {
 
 extension Account {
     /// - Parameter resource: `key/ID` or `alias/NAME`
-    func keyARN(_ resource: String) -> String { "arn:aws:kms:\(region):\(id):\(resource)" }
+    func keyARN(_ resource: String) -> String { arn(in: "kms", resource) }
 
     /// Extracts a key id or alias, given either directly or as an ARN. Nil for any other ARN.
     func keyName(_ text: String) -> String? {

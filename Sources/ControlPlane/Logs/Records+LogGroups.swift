@@ -28,7 +28,7 @@ extension LogGroupRecord {
 }
 
 extension Account {
-    func logGroupARN(_ name: String) -> String { "arn:aws:logs:\(region):\(id):log-group:\(name)" }
+    func logGroupARN(_ name: String) -> String { arn(in: "logs", "log-group:\(name)") }
 }
 
 extension EngineLog {

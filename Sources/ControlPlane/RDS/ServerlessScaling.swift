@@ -69,7 +69,7 @@ extension DesiredState {
     /// The CloudWatch capacity metrics of serverless instances. A paused instance has no other metrics.
     package func capacities(of observed: [ObservedCluster]) -> [MetricReading] {
         observed.flatMap { found -> [MetricReading] in
-            guard let cluster = clusters.values.first(where: { $0.planeID == found.id }), let scaling = cluster.scaling
+            guard let cluster = cluster(inPlane: found.id), let scaling = cluster.scaling
             else { return [] }
             let serverless = members(of: cluster.id).filter { $0.instanceClass == InstanceClass.serverless }
             return serverless.compactMap { found.instance($0.planeID) }.flatMap { instance -> [MetricReading] in

@@ -56,7 +56,7 @@ extension Reconciler {
             }
             // The data of a cluster being deleted is final only once its instances are gone.
             let state = keeper.state
-            let cluster = state.clusters.values.first { $0.planeID == snapshot.cluster.planeID }
+            let cluster = state.cluster(inPlane: snapshot.cluster.planeID)
             if let cluster, cluster.status == .deleting {
                 guard state.members(of: cluster.id).isEmpty else { return }
                 guard cluster.isUnfilled != true || cluster.hasFormerData == true else {

@@ -56,11 +56,11 @@ extension DesiredState {
     /// Records the latest failover's progress and emits events for any changes.
     mutating func noteFailover(of cluster: ClusterRecord, _ found: ObservedCluster, _ account: Account) {
         guard let failover = found.failover, var record = clusters[cluster.id] else { return }
-        let target = instances.values.first { $0.planeID == failover.to }
+        let target = instance(inPlane: failover.to)
         let name = target?.id ?? failover.to
         if failover.number > record.failover?.number ?? 0 {
             record.failover = ClusterRecord.FailoverNote(number: failover.number, isComplete: false)
-            let old = instances.values.first { $0.planeID == failover.from }
+            let old = instance(inPlane: failover.from)
             note(
                 .failoverStarted(to: name, crossesZones: old?.zone != target?.zone), cluster: record, account: account)
             if record.status == .available { record.status = .failingOver }

@@ -5,7 +5,7 @@ internal import AWSProtocol
 /// Records what the data plane decides on its own, or was told by the `borealis` command.
 extension Reconciler {
     func follow(_ found: ObservedCluster) async throws {
-        guard let cluster = keeper.state.clusters.values.first(where: { $0.planeID == found.id }) else { return }
+        guard let cluster = keeper.state.cluster(inPlane: found.id) else { return }
         let offer = offers.offer(found.engine, found.majorVersion)
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id] else { return }
@@ -68,7 +68,7 @@ extension DesiredState {
     }
 
     fileprivate mutating func follow(_ found: ObservedCluster.Instance, downZones: [String], _ account: Account) {
-        guard let known = instances.values.first(where: { $0.planeID == found.id }) else { return }
+        guard let known = instance(inPlane: found.id) else { return }
         instances[known.id]?.host = found.host.isEmpty ? nil : found.host
         instances[known.id]?.port = found.port
         if let zone = account.zone(found.zone) { instances[known.id]?.zone = zone }

@@ -58,7 +58,7 @@ struct SNSService: HandlerService {
         return topic
     }
 
-    private func arn(_ name: String) -> String { "arn:aws:sns:\(account.region):\(account.id):\(name)" }
+    private func arn(_ name: String) -> String { account.arn(in: "sns", name) }
 
     // MARK: - Topics
 

@@ -42,7 +42,7 @@ package struct SecretRecord: StateRecord {
     package var tags: [Tag]
 
     package func arn(_ account: Account) -> String {
-        "arn:aws:secretsmanager:\(account.region):\(account.id):secret:\(id)-\(suffix)"
+        account.arn(in: "secretsmanager", "secret:\(id)-\(suffix)")
     }
 
     /// The service that created and manages the secret: the part of the name before `!`, which other names cannot

@@ -124,11 +124,17 @@ extension DesiredState {
         instances.values.filter { $0.cluster == cluster }.sorted { $0.id < $1.id }
     }
 
+    /// The cluster that has this name in the data plane.
+    func cluster(inPlane id: String) -> ClusterRecord? { clusters.values.first { $0.planeID == id } }
+
+    /// The instance that has this name in the data plane.
+    func instance(inPlane id: String) -> InstanceRecord? { instances.values.first { $0.planeID == id } }
+
     /// Returns a cluster's clone group, creating it for the first clone.
     ///
     /// - Parameter planeID: the cluster's name in the data plane
     mutating func cloneGroup(of planeID: String) -> String? {
-        guard let source = clusters.values.first(where: { $0.planeID == planeID }) else { return nil }
+        guard let source = cluster(inPlane: planeID) else { return nil }
         let group = source.cloneGroup ?? UUID().uuidString.lowercased()
         clusters[source.id]?.cloneGroup = group
         return group
