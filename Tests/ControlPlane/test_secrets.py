@@ -60,7 +60,7 @@ def test_versions_are_listed_and_the_default_key_may_be_named(api):
     listed = secrets.list_secret_version_ids(SecretId=name)["Versions"]
     assert {v["VersionId"]: v["VersionStages"] for v in listed} == {first: ["AWSPREVIOUS"], second: ["AWSCURRENT"]}
     assert secrets.describe_secret(SecretId=name)["KmsKeyId"] == key
-    refused("InvalidParameterCombination", secrets.update_secret, SecretId=name, KmsKeyId="alias/mine")
+    refused("InvalidParameterException", secrets.update_secret, SecretId=name, KmsKeyId="alias/mine")
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
 
 

@@ -19,6 +19,7 @@ struct KMSService: HandlerService {
     let account: Account
     let keys: any KeyPlane
 
+    static let badInput: String? = "ValidationException"
     static let handlers = joined(
         keyHandlers, aliasHandlers, rotationHandlers, documentHandlers, cipherHandlers)
 

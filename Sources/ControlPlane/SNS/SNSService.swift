@@ -30,6 +30,7 @@ struct SNSService: HandlerService {
         "UntagResource": { try await $0.retag($1, TagChange(removed: Set($1.strings("TagKeys") ?? []))) },
         "ListTagsForResource": { ["Tags": AWSValue(tags: try $0.tagged($1, in: $0.keeper.state).tags)] },
     ]
+    static let badInput: String? = "InvalidParameter"
     static let handlers = joined(topicHandlers, subscriptionHandlers)
 
     /// The topic that a call names, directly or through one of its subscriptions.

@@ -25,6 +25,7 @@ struct SecretsService: HandlerService {
     let account: Account
     let box: SecretBox
 
+    static let badInput: String? = "InvalidParameterException"
     static let handlers: [String: Handler] = [
         "CreateSecret": { try await $0.create($1) },
         "PutSecretValue": { try await $0.put($1) },
@@ -48,12 +49,11 @@ struct SecretsService: HandlerService {
         try input.refuse(["Type", "CrossAccountPrimaryARN"])
         let key = try key(input)
         guard (input.structures("AddReplicaRegions") ?? []).isEmpty else {
-            throw fault("InvalidParameterException", "Replicating secrets to other regions is not supported.")
+            throw AWSError.invalidValue("Replicating secrets to other regions is not supported.")
         }
         let name = input.string("Name") ?? ""
         guard name.wholeMatch(of: /[A-Za-z0-9\/_+=.@-]{1,512}/) != nil else {
-            throw fault(
-                "InvalidParameterException",
+            throw AWSError.invalidValue(
                 "Invalid name. It must consist of 1 to 512 of the characters a-z A-Z 0-9 / _ + = . @ -")
         }
         let now = Timestamp.now
@@ -109,12 +109,11 @@ struct SecretsService: HandlerService {
 
     private func put(_ input: Input) async throws -> AWSValue {
         guard (input.strings("VersionStages") ?? ["AWSCURRENT"]) == ["AWSCURRENT"] else {
-            throw fault(
-                "InvalidParameterException",
+            throw AWSError.invalidValue(
                 "VersionStages must be AWSCURRENT in this region. AWSPREVIOUS is moved automatically.")
         }
         guard input.has("SecretString") || input.has("SecretBinary") else {
-            throw fault("InvalidParameterException", "Specify SecretString or SecretBinary.")
+            throw AWSError.invalidValue("Specify SecretString or SecretBinary.")
         }
         return try await change(input) { _ in }.with(["VersionStages": ["AWSCURRENT"]])
     }
@@ -130,7 +129,7 @@ struct SecretsService: HandlerService {
 
     private func retag(_ input: Input, _ tags: TagChange) async throws -> AWSValue {
         _ = try await change(input) { secret in
-            secret.tags = try tags.applied(to: secret.tags) { fault("InvalidParameterException", $0) }
+            secret.tags = try tags.applied(to: secret.tags) { AWSError.invalidValue($0) }
         }
         return [:]
     }
@@ -174,10 +173,10 @@ struct SecretsService: HandlerService {
             return nil
         }
         guard binary == nil || !input.has("SecretString") else {
-            throw fault("InvalidParameterException", "Specify SecretString or SecretBinary, not both.")
+            throw AWSError.invalidValue("Specify SecretString or SecretBinary, not both.")
         }
         guard (1...Self.bytesMax).contains(binary?.count ?? text.utf8.count) else {
-            throw fault("InvalidParameterException", "A secret value must be between 1 and \(Self.bytesMax) bytes.")
+            throw AWSError.invalidValue("A secret value must be between 1 and \(Self.bytesMax) bytes.")
         }
         return SecretRecord.Version(
             id: input.string("ClientRequestToken") ?? UUID().uuidString.lowercased(),
@@ -211,8 +210,7 @@ struct SecretsService: HandlerService {
         guard days.map(Self.rotationDays.contains) ?? (schedule == nil), rules?.has("Duration") != true,
             schedule == nil || rules?.has("AutomaticallyAfterDays") == false
         else {
-            throw fault(
-                "InvalidParameterException",
+            throw AWSError.invalidValue(
                 "RotationRules supports only an interval of 1 to 1000 days, as AutomaticallyAfterDays or rate(N days)."
             )
         }
@@ -335,8 +333,7 @@ struct SecretsService: HandlerService {
         var filters: [(key: String, values: [String])] = []
         for filter in try input.structures("Filters", countMax: 10) {
             guard let key = filter.string("Key"), Self.filterKeys.contains(key) else {
-                throw fault(
-                    "InvalidParameterException",
+                throw AWSError.invalidValue(
                     "A filter key must be one of \(Self.filterKeys.joined(separator: ", ")).")
             }
             try filter.limit(["Values": 512])
@@ -400,8 +397,7 @@ struct SecretsService: HandlerService {
         let isForced = input.boolean("ForceDeleteWithoutRecovery") ?? false
         let days = input.integer("RecoveryWindowInDays")
         guard days.map(Self.recoveryDays.contains) ?? true, !isForced || days == nil else {
-            throw fault(
-                "InvalidParameterException",
+            throw AWSError.invalidValue(
                 "RecoveryWindowInDays must be from 7 to 30 and cannot be combined with ForceDeleteWithoutRecovery.")
         }
         return try await keeper.update { state in
