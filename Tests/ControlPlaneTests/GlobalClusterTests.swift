@@ -213,7 +213,8 @@ import Testing
         #expect(state.clusters["c"]?.globalCluster.flatMap { state.globalClusters[$0] }?.name == "new")
     }
 
-    @Test(.mustEnd) func `a change of password does not outlast a cluster's time as the primary`() async throws {
+    @Test(.mustEnd, arguments: [false, true])
+    func `a change of password does not outlast a cluster's time as the primary`(isManaged: Bool) async throws {
         let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
@@ -221,9 +222,9 @@ import Testing
             "CreateGlobalCluster", ["GlobalClusterIdentifier": "world", "SourceDBClusterIdentifier": "c"])
         let id = try #require(fixture.keeper.state.globalClusters.keys.first)
         func change() async throws {
+            let wish: AWSValue = isManaged ? ["ManageMasterUserPassword": true] : ["MasterUserPassword": "another-one"]
             _ = try await fixture.perform(
-                "ModifyDBCluster",
-                ["DBClusterIdentifier": "c", "MasterUserPassword": "another-one", "ApplyImmediately": true])
+                "ModifyDBCluster", wish.with(["DBClusterIdentifier": "c", "ApplyImmediately": true]))
         }
         try await fixture.keeper.update { state in
             try state.globalClusters[id]?.perform(.join(region: Self.there, cluster: "far"))
@@ -244,6 +245,7 @@ import Testing
         try await fixture.keeper.update { $0.globalClusters[id]?.takeOver(in: Self.there) }
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
         #expect(fixture.keeper.state.clusters["c"]?.password == nil)
+        #expect(fixture.keeper.state.clusters["c"]?.masterSecret == nil && fixture.keeper.state.secrets.isEmpty)
     }
 
     @Test func `a switchover changes the primary only after the old primary hands over`() async throws {

@@ -19,7 +19,12 @@ extension Reconciler {
     /// Gives up a change of password that cannot succeed, as on a cluster that has become a secondary.
     func dropPassword(of cluster: ClusterRecord, _ event: EventKind? = nil) async throws {
         try await keeper.update { state in
-            if let secret = cluster.masterSecret { state.secrets[secret]?.pending = nil }
+            guard let secret = cluster.masterSecret else { return }
+            state.secrets[secret]?.pending = nil
+            // A secret that was created for this change has no password to offer.
+            guard state.secrets[secret]?.current == nil, var record = state.clusters[cluster.id] else { return }
+            state.removeSecret(of: &record)
+            state.clusters[cluster.id] = record
         }
         try await settle(cluster, .available, event) { $0.password = nil }
     }
