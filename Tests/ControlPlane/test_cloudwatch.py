@@ -4,6 +4,7 @@
 import contextlib
 import datetime
 import json
+import sqlite3
 
 import botocore.model
 import pytest
@@ -166,6 +167,21 @@ def test_missing_data(api, watch, name):
     state(watch, name, "OK")
     put(watch, name, 0, "nobody")
     state(watch, name, "INSUFFICIENT_DATA")
+
+
+def test_an_alarm_does_not_stay_ok_while_the_metrics_cannot_be_read(api, watch, name):
+    put(watch, name, 0, "nobody", TreatMissingData="notBreaching")
+    state(watch, name, "OK")
+    with contextlib.closing(sqlite3.connect(api.region.directory / "metrics.sqlite", isolation_level=None)) as store:
+        store.execute("ALTER TABLE sample RENAME TO hidden")
+        try:
+            put(watch, name, 1, "nobody", TreatMissingData="notBreaching")
+            state(watch, name, "INSUFFICIENT_DATA")
+            assert "cannot be read" in alarm(watch, name)["StateReason"]
+        finally:
+            store.execute("ALTER TABLE hidden RENAME TO sample")
+    put(watch, name, 2, "nobody", TreatMissingData="notBreaching")
+    state(watch, name, "OK")
 
 
 def test_an_alarm_as_terraform_creates_it(api, watch, name):

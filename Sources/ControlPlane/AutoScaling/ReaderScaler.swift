@@ -81,7 +81,7 @@ package struct ReaderScaler: Sendable {
         let restSeconds = last?.ended.map { Int(now.seconds - $0.seconds) } ?? .max
         guard isSettled, last?.failure == nil || restSeconds >= Self.retrySeconds else { return }
         var demands: [TargetTracking.Demand] = []
-        for policy in target.policies { demands.append(try await demand(of: policy, target, restSeconds, now: now)) }
+        for policy in target.policies { demands.append(await demand(of: policy, target, restSeconds, now: now)) }
         // A reader in a lost zone takes none of the load, so the one that would be removed may be the last that does.
         let removable = readers.allSatisfy(\.isUsable) ? readers.count(where: \.isAutoScaled) : 0
         let tracking = TargetTracking(readers: readers.count, removable: removable, allowed: target.readers)
@@ -96,7 +96,7 @@ package struct ReaderScaler: Sendable {
     /// - Parameter restSeconds: the time since the last activity ended
     private func demand(
         of policy: Target.Policy, _ target: Target, _ restSeconds: Int, now: Timestamp
-    ) async throws -> TargetTracking.Demand {
+    ) async -> TargetTracking.Demand {
         func cause(isHigh: Bool, _ cooldown: Int?, _ suspension: String) -> String? {
             guard let alarm = keeper.state.alarms[target.alarmName(of: policy, isHigh: isHigh)], alarm.hasActions,
                 alarm.state == .alarm, restSeconds >= cooldown ?? Self.cooldownSeconds,
@@ -107,8 +107,9 @@ package struct ReaderScaler: Sendable {
         // Using a sample from before the last activity ended would scale twice for the same load.
         let minute = now.seconds / 60
         let first = max(minute - 2, target.activities.first?.ended.map { $0.seconds / 60 + 1 } ?? 0)
-        let samples = try await metrics.samples(of: target.metric(of: policy), in: first..<max(first, minute + 1))
-        let newest = MetricPoints(samples, minutes: 1, from: first).points.last
+        // The limits on the number of readers apply even without metrics. The alarms report that.
+        let samples = try? await metrics.samples(of: target.metric(of: policy), in: first..<max(first, minute + 1))
+        let newest = MetricPoints(samples ?? [], minutes: 1, from: first).points.last
         return TargetTracking.Demand(
             ratio: newest.flatMap { MetricStatistic.average.value(of: $0.samples) }.map { $0 / policy.target },
             high: cause(isHigh: true, policy.outCooldownSeconds, "DynamicScalingOutSuspended"),

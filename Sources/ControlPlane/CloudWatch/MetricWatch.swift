@@ -10,6 +10,7 @@ internal import Logging
 actor MetricWatch {
     /// How many engines are asked for their connection counts concurrently. Each query may spawn a client program.
     private static let questionsMax = 8
+    private static let unreadable = "Insufficient Data: the metrics cannot be read."
 
     private let keeper: StateKeeper
     private let plane: any DataPlane
@@ -46,7 +47,7 @@ actor MetricWatch {
             let isNew = minute != last
             if isNew { await attempt { try await self.sample(at: minute) } }
             last = minute
-            await attempt { try await self.compareAlarms(at: minute, all: isNew) }
+            await compareAlarms(at: minute, all: isNew)
             let rest = 60_000 - Timestamp.now.milliseconds % 60_000
             await keeper.awaitChange(since: seen, for: .milliseconds(rest))
         }
@@ -103,21 +104,39 @@ actor MetricWatch {
 
     // MARK: - Alarms
 
-    private func compareAlarms(at minute: Int64, all: Bool) async throws {
+    private func compareAlarms(at minute: Int64, all: Bool) async {
         for alarm in keeper.state.alarms.values.sorted(by: { $0.id < $1.id }) where all || alarm.isUnchecked == true {
-            let found = try await datapoints(of: alarm, until: minute + 1)
-            let verdict = alarm.rule.evaluate(found.map { $0?.value })
-            let isSame = verdict.state == nil || verdict.state == alarm.state
-            let isPremature = verdict.isAssumed && lacksHistory(alarm, at: minute)
-            guard alarm.isUnchecked == true || !(isSame || isPremature) else { continue }
-            let reason = AlarmReason(alarm, verdict, found)
-            try await keeper.update { state in
-                // The alarm may have been reconfigured in the meantime.
-                guard state.alarms[alarm.id]?.configured == alarm.configured else { return }
-                state.alarms[alarm.id]?.isUnchecked = nil
-                guard let next = verdict.state, next != state.alarms[alarm.id]?.state else { return }
-                state.set(next, of: alarm.id, reason: reason.text, data: reason.data, now: .now)
+            await attempt { try await self.compare(alarm, at: minute) }
+        }
+    }
+
+    private func compare(_ alarm: AlarmRecord, at minute: Int64) async throws {
+        let found: [AlarmReason.Datapoint?]
+        do { found = try await datapoints(of: alarm, until: minute + 1) } catch  where !Task.isCancelled {
+            try await set(.insufficientData, of: alarm, reason: Self.unreadable)
+            throw error
+        }
+        let verdict = alarm.rule.evaluate(found.map { $0?.value })
+        let isSame = verdict.state == nil || verdict.state == alarm.state
+        let isPremature = verdict.isAssumed && lacksHistory(alarm, at: minute)
+        guard alarm.isUnchecked == true || alarm.reason == Self.unreadable || !(isSame || isPremature) else { return }
+        let reason = AlarmReason(alarm, verdict, found)
+        try await set(verdict.state, of: alarm, reason: reason.text, data: reason.data)
+    }
+
+    /// Marks an alarm as checked. Its state stays if `next` is nil.
+    private func set(_ next: AlarmRecord.State?, of alarm: AlarmRecord, reason: String, data: String? = nil)
+        async throws
+    {
+        try await keeper.update { state in
+            // The alarm may have been reconfigured in the meantime.
+            guard let known = state.alarms[alarm.id], known.configured == alarm.configured else { return }
+            state.alarms[alarm.id]?.isUnchecked = nil
+            let next = next ?? known.state
+            guard next != known.state || (reason == Self.unreadable) != (known.reason == Self.unreadable) else {
+                return
             }
+            state.set(next, of: alarm.id, reason: reason, data: data, now: .now)
         }
     }
 
