@@ -522,7 +522,30 @@ def test_a_tenant_setting_does_not_leak_to_other_clients(cluster, name, statemen
         assert c.execute(f"SHOW {name}").fetchone()[0] == "42"
 
 
-@pytest.mark.parametrize("text", ['CREATE TABLE "pg_temp"."t" ()', "SET search_path = pg_temp; CREATE TABLE t ()"])
+@pytest.mark.parametrize("name, text", [
+    ("app.Élan", "SET app.Élan = '42'"),
+    ("app.Étage", "SELECT set_config('app.Étage', '42', false)"),
+    ("app.cast", "SELECT set_config('app.'::text || 'cast', '42', false)"),
+    ("app.flag", "SELECT set_config(k, '42', flag IS TRUE) FROM (VALUES ('app.flag', false)) AS t (k, flag)"),
+    ("app.continued", "SELECT E'one'\n'it\\'s'; SET app.continued = 42"),
+    ("app.quoted", """DO $$BEGIN PERFORM "set_config"('app.quoted', '42', false); END$$"""),
+    ("app.escaped", 'SET U&"app".escaped = 42'),
+    ("app." + "y" * 70, f"SELECT set_config('app.{'y' * 70}', '42', false)"),
+    ("app.failed", "DO $$BEGIN PERFORM set_config('app.' || 'failed', '42', false); COMMIT; RAISE 'no'; END$$"),
+    ("app." + "x" * 63, f"SET app.{'x' * 70} = 42; DO 'BEGIN END'"),
+])
+def test_an_unusual_way_to_set_a_parameter_does_not_leak_it(cluster, name, text):
+    shown = "SELECT coalesce(current_setting(%s, true), '')"
+    with cluster.connect(client_encoding="UTF8") as c, cluster.connect(client_encoding="UTF8") as other:
+        with contextlib.suppress(psycopg.errors.RaiseException):
+            c.execute(text)
+        for _ in range(4):
+            assert [client.execute(shown, [name]).fetchone()[0] for client in (other, c)] == ["", "42"]
+    assert cluster.no_pins()
+
+
+@pytest.mark.parametrize("text", ['CREATE TABLE "pg_temp"."t" ()', "SET search_path = pg_temp; CREATE TABLE t ()",
+                                  'SELECT 1 AS x INTO "pg_temp".t', "SET search_path = pg_temp; SELECT 1 AS x INTO t"])
 def test_a_table_that_is_temporary_by_its_schema_pins(cluster, text):
     assert cluster.no_pins()
     with cluster.connect() as c:

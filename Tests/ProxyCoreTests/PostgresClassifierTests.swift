@@ -14,7 +14,8 @@ import Testing
         "-- SET a = 1\nSELECT 1", "/* /* nested */ SET */ SELECT 1", "UPDATE t SET a = 1", "SELECT \"set\" FROM t",
         "SELECT nextval('s')", "SELECT pg_advisory_xact_lock(1)", "SET LOCAL a.b = 1", "SET TRANSACTION READ ONLY",
         "EXPLAIN SELECT 1", "VACUUM t", "NOTIFY a", "SELECT E'\\' SET'", "FETCH 10 FROM c",
-        "DECLARE c CURSOR FOR SELECT 1",
+        "DECLARE c CURSOR FOR SELECT 1", "WITH a AS (INSERT INTO t VALUES (1)) MERGE INTO u USING v ON true",
+        "SELECT temp FROM pg_settings FOR UPDATE", "SELECT \"",
     ])
     func `a statement without effects on the session is plain`(text: String) {
         #expect(PostgresClassifier().classify(text) == .plain)
@@ -43,6 +44,7 @@ import Testing
         "CALL p()", "DO 'BEGIN END'", "SELECT set_config('TimeZone', 'UTC', true)", "SELECT set_config($1, 'a', true)",
         "UPDATE ONLY pg_settings SET setting = 'a'",
         "UPDATE pg_catalog.pg_settings SET setting = 'a'", #"UPDATE "pg_settings" SET setting = 'a'"#,
+        "PREPARE p AS UPDATE pg_settings SET setting = $1", "EXPLAIN ANALYZE UPDATE pg_settings SET setting = 'a'",
     ])
     func `statements that can affect later parsing are flagged`(text: String) {
         #expect(effects(text).first?.changesParsing == true)
@@ -69,7 +71,12 @@ import Testing
         ("LISTEN a", .listen), ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", .holdCursor), ("LOAD 'x'", .processState),
         ("WITH x AS (SELECT pg_advisory_lock(1)) SELECT 1", .advisoryLock),
         ("CREATE TEMP TABLE t ON COMMIT DROP AS SELECT a FROM jobs WHERE pg_try_advisory_lock(a)", .advisoryLock),
-        ("SELECT pg_backup_start('a')", .processState),
+        (#"DECLARE c CURSOR FOR SELECT "pg_advisory_lock" (1)"#, .advisoryLock),
+        ("DO $$BEGIN EXECUTE 'PREPARE p AS SELECT 1'; END$$", .processState),
+        ("DO $$BEGIN LOAD 'x'; END$$", .processState), ("SELECT pg_backup_start('a')", .processState),
+        ("DO $$BEGIN EXECUTE format('PREPARE %I AS SELECT 1', n); END$$", .processState),
+        ("DO $$BEGIN EXECUTE q USING 'load'; RAISE NOTICE 'Prepare data (step 1)'; END$$", PinReasons()),
+        ("SELECT pg_create_logical_replication_slot('s', 'pgoutput', true)", .processState),
         ("SELECT pg_replication_origin_session_setup('a')", .processState),
     ])
     func `state that cannot be replayed pins the session`(text: String, reason: PinReasons) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import ClientText
 import Logging
 import NIOCore
 import NIOPosix
@@ -218,14 +219,14 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         var values: [String: SessionSettings.Assignment] = [:]
         var options = values
         for (name, value) in startup?.pairs ?? [] {
-            switch name.lowercased() {
+            switch name.lowercasedASCII {
             case "user", "database", "replication": continue
             case "options":
                 guard let settings = StartupParameters.settings(inOptions: value) else {
                     reject(.fatal("0A000", "the proxy supports only -c name=value in the startup options"))
                     return nil
                 }
-                for (name, value) in settings { options[name.lowercased()] = .value(value) }
+                for (name, value) in settings { options[name.lowercasedASCII] = .value(value) }
             case let other where other.hasPrefix("_pq_."): continue
             case let other: values[other] = .value(value)
             }

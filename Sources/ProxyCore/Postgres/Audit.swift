@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Queries the server for session state that the client's SQL does not reveal.
 ///
 /// After a DO block, a CALL, `set_config`, a rollback to a savepoint and the like the proxy runs `script` between two
@@ -61,7 +63,7 @@ public enum Audit {
         for row in rows where row.count == 3 {
             guard let kind = row[0], let name = row[1] else { continue }
             if kind == "s" {
-                finding.settings[name.lowercased()] = row[2] ?? ""
+                finding.settings[name.lowercasedASCII] = row[2] ?? ""
                 continue
             }
             switch name {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Reads a PostgreSQL query text and says what it does to the session.
 ///
 /// One pass, no allocation for plain statements. Functions are recognised by name only: a user's function that
@@ -10,6 +12,9 @@ public struct PostgresClassifier {
     public var pinsSequences = false
     /// `standard_conforming_strings` is off.
     var backslashes = false
+
+    /// The server truncates identifiers to NAMEDATALEN - 1 bytes.
+    private static let longestName = 63
 
     public init(pinsSequences: Bool = false) { self.pinsSequences = pinsSequences }
 
@@ -42,13 +47,13 @@ public struct PostgresClassifier {
 
     /// The effect on custom parameters of a fragment that may begin with `SET` or `set_config`.
     func setting(at fragment: UnsafeRawBufferPointer) -> StatementEffect {
-        var scanner = PostgresScanner(fragment)
+        var scanner = PostgresScanner(fragment, backslashes: backslashes)
         var effect = StatementEffect(.plain)
         guard scanner.next() == .word else { return effect }
         if Self.isKeyword("set_config", scanner) {
             // The function's name may be quoted.
             let arguments = fragment[scanner.index...].drop { $0 == UInt8(ascii: "\"") }
-            setConfig(PostgresScanner(.init(rebasing: arguments)), &effect)
+            setConfig(PostgresScanner(.init(rebasing: arguments), backslashes: backslashes), &effect)
         } else if Self.isKeyword("set", scanner) {
             var token = scanner.next()
             if Self.isKeyword("session", scanner) { token = scanner.next() }
@@ -58,7 +63,7 @@ public struct PostgresClassifier {
             let isAssigned =
                 scanner.next() == .symbol(UInt8(ascii: "=")) || Self.isKeyword("to", scanner)
                 || Self.isKeyword("from", scanner)
-            if isAssigned, name.contains(".") { effect.customNames = [name] }
+            if isAssigned { effect.watch(name) }
         }
         return effect
     }
@@ -146,43 +151,40 @@ public struct PostgresClassifier {
     private func body(_ scanner: inout PostgresScanner, _ start: StatementEffect) -> StatementEffect {
         var effect = start
         while true {
+            let previous = scanner.tokenStart..<scanner.index
             let token = scanner.next()
-            switch token {
-            case .end, .symbol(UInt8(ascii: ";")): return effect
-            case .word:
-                let first = scanner.lowercasedFirst(scanner.tokenStart)
-                if PostgresClassifier.interesting(first) {
-                    bodyWord(scanner, scanner.tokenStart..<scanner.index, &effect)
-                }
-            case .quotedName where scanner.byte(scanner.index) == UInt8(ascii: "("):
-                // Query builders quote function names too.
-                bodyWord(scanner, (scanner.tokenStart + 1)..<(scanner.index - 1), &effect)
-            case .quotedName, .string, .number, .symbol: continue
+            if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
+            note(token, scanner, &effect)
+            guard scanner.spells(scanner.tokenStart..<scanner.index, "into") else { continue }
+            // SELECT INTO creates a table, which may be temporary in all the ways of CREATE TABLE.
+            if !scanner.spells(previous, "insert"), !scanner.spells(previous, "merge") {
+                (effect.needsAudit, effect.changesSchema) = (true, true)
             }
         }
     }
 
+    /// Adds the effects of the token last read, if it is a name that has any. Query builders quote function names too.
     @inline(__always)
-    private static func interesting(_ lower: UInt8) -> Bool {
-        // c: currval; d: dblink_connect; l: lastval; n: nextval; p: pg_...; s: set_..., setval; t: temp
-        switch lower {
-        case 0x63, 0x64, 0x6c, 0x6e, 0x70, 0x73, 0x74: true
-        default: false
+    private func note(_ token: PostgresScanner.Token, _ scanner: PostgresScanner, _ effect: inout StatementEffect) {
+        var word = scanner.tokenStart..<scanner.index
+        guard word.count >= 6, token == .word || token == .quotedName else { return }
+        if token == .quotedName { word = (word.lowerBound + 1)..<(word.upperBound - 1) }
+        // c: currval; d: dblink_connect; l: lastval; n: nextval; p: pg_...; s: set_..., setval; u: update
+        switch scanner.lowercasedFirst(word.lowerBound) {
+        case 0x63, 0x64, 0x6c, 0x6e, 0x70, 0x73, 0x75: bodyWord(scanner, word, &effect)
+        default: break
         }
     }
 
     private func bodyWord(_ scanner: PostgresScanner, _ word: Range<Int>, _ effect: inout StatementEffect) {
         switch word.count {
-        case 4 where scanner.spells(word, "temp"), 9 where scanner.spells(word, "temporary"):
-            // SELECT ... INTO TEMP; as a column name it costs one audit.
-            effect.needsAudit = true
+        case 6 where scanner.spells(word, "update") && Self.isSettingsView(after: scanner):
+            (effect.needsAudit, effect.changesParsing) = (true, true)
         case 6 where pinsSequences && scanner.spells(word, "setval"),
             7
         where pinsSequences
             && (scanner.spells(word, "nextval") || scanner.spells(word, "currval") || scanner.spells(word, "lastval")):
             effect.pins.insert(.sequence)
-        case 7 where scanner.spells(word, "pg_temp"):
-            effect.needsAudit = true
         case 9 where scanner.spells(word, "set_limit"):
             effect.needsAudit = true
             effect.customNames.append("pg_trgm.similarity_threshold")
@@ -191,6 +193,9 @@ public struct PostgresClassifier {
         case 14... where scanner.begins(word, "dblink_connect"),
             15 where scanner.spells(word, "pg_backup_start") || scanner.spells(word, "pg_start_backup"),
             35 where scanner.spells(word, "pg_replication_origin_session_setup"):
+            effect.pins.insert(.processState)
+        case 32... where scanner.begins(word, "pg_c") && scanner.spells(word.suffix(17), "_replication_slot"):
+            // The new slot may be temporary.
             effect.pins.insert(.processState)
         case 16...:
             guard scanner.begins(word, "pg_advisory_") || scanner.begins(word, "pg_try_advisory_") else { return }
@@ -211,7 +216,7 @@ public struct PostgresClassifier {
     private func setConfig(_ scanner: PostgresScanner, _ effect: inout StatementEffect) {
         effect.needsAudit = true
         let name = PostgresClassifier.constant(behind: scanner)
-        if let name, name.contains(".") { effect.customNames.append(name) }
+        if let name { effect.watch(name) }
         // An audit cannot find a custom parameter without its name.
         if name == nil, PostgresClassifier.mayOutlastTransaction(scanner) { effect.pins.insert(.unknownSetting) }
         if name.map(SessionSettings.affectsParsing) ?? true { effect.changesParsing = true }
@@ -232,10 +237,12 @@ public struct PostgresClassifier {
         }
         token = scanner.next()
         if token == .end || token == .symbol(UInt8(ascii: ";")) { return StatementEffect(.plain) }
+        // The name is written with Unicode escapes.
+        if token == .symbol(UInt8(ascii: "&")) { return finish(&scanner, .plain, pins: .unknownSetting) }
         if Self.isKeyword("from", scanner) {
             // FROM CURRENT would mean another value on another backend.
             var effect = finish(&scanner, .plain, needsAudit: true)
-            if name.contains(".") { effect.customNames = [name] }
+            effect.watch(name)
             return effect
         }
         // SET x TO DEFAULT is RESET x.
@@ -266,10 +273,10 @@ public struct PostgresClassifier {
     /// Reads the parameter name that starts with the current token, in lower case. The first words of special forms,
     /// such as TIME ZONE, stand for their parameters.
     private func parameter(_ scanner: inout PostgresScanner) -> String {
-        var name = scanner.name(scanner.tokenStart..<scanner.index)
+        var name = String(scanner.name(scanner.tokenStart..<scanner.index).prefix(Self.longestName))
         var probe = scanner
         while probe.next() == .symbol(UInt8(ascii: ".")), [.word, .quotedName].contains(probe.next()) {
-            name += "." + probe.name(probe.tokenStart..<probe.index)
+            name += "." + probe.name(probe.tokenStart..<probe.index).prefix(Self.longestName)
             scanner = probe
         }
         return switch name {
@@ -278,7 +285,7 @@ public struct PostgresClassifier {
         case "schema": "search_path"
         case "session": "session_authorization"
         case "xml": "xmloption"
-        default: name.lowercased()
+        default: name.lowercasedASCII
         }
     }
 
@@ -316,7 +323,8 @@ public struct PostgresClassifier {
             if token == .end || token == .symbol(UInt8(ascii: ";")) { break }
             end = scanner.index
         }
-        return StatementEffect(.set(name: name, assignment: prefix + scanner.string(start..<end)))
+        let text = prefix + scanner.string(start..<end)
+        return StatementEffect(.set(name: name, assignment: text), pins: name.isASCII ? [] : .unknownSetting)
     }
 
     private func reset(_ scanner: inout PostgresScanner) -> StatementEffect {
@@ -456,9 +464,7 @@ public struct PostgresClassifier {
             let word = scanner.tokenStart..<scanner.index
             if token == .word, previousWith, scanner.spells(word, "hold") { effect.pins.insert(.holdCursor) }
             previousWith = token == .word && scanner.spells(word, "with")
-            if token == .word, PostgresClassifier.interesting(scanner.lowercasedFirst(word.lowerBound)) {
-                bodyWord(scanner, word, &effect)
-            }
+            note(token, scanner, &effect)
         }
     }
 
@@ -482,10 +488,15 @@ public struct PostgresClassifier {
     /// Finds what an audit cannot in a block's code and in its strings, which it may EXECUTE.
     private func code(_ scanner: inout PostgresScanner, _ effect: inout StatementEffect, isNested: Bool) {
         var token = scanner.next()
+        var isExecuted = false
         while token != .end {
             if token == .string, !isNested { scanner.scanQuoted { code(&$0, &effect, isNested: true) } }
             let word = scanner.tokenStart..<scanner.index
-            if token == .word { bodyWord(scanner, word, &effect) }
+            note(token, scanner, &effect)
+            if !isNested, Self.beginsProcessState(token, scanner, isExecuted: isExecuted) {
+                effect.pins.insert(.processState)
+            }
+            isExecuted = scanner.spells(word, "execute") || isExecuted && ["format", "("].contains { scanner.spells(word, $0) }
             if ["alter", "create", "drop"].contains(where: { scanner.spells(word, $0) }) {
                 effect.changesSchema = true
             }
@@ -493,20 +504,40 @@ public struct PostgresClassifier {
             guard scanner.spells(word, "set") else { continue }
             if Self.isKeyword("session", scanner) { token = scanner.next() }
             guard token == .word || token == .quotedName else { continue }
-            let name = parameter(&scanner)
-            if name.contains(".") { effect.customNames.append(name) }
+            effect.watch(parameter(&scanner))
         }
     }
 
-    /// The first argument of a call, in lower case, if it is a constant.
+    /// Whether the token last read begins a LOAD or a PREPARE, which no audit finds.
+    ///
+    /// - Parameter isExecuted: it follows `EXECUTE` or `EXECUTE format(`, so a string begins a statement
+    private static func beginsProcessState(_ token: PostgresScanner.Token, _ scanner: PostgresScanner, isExecuted: Bool)
+        -> Bool
+    {
+        if token == .string, isExecuted {
+            var isFound = false
+            scanner.scanQuoted { isFound = skip("load", &$0) || skip("prepare", &$0) }
+            return isFound
+        }
+        var probe = scanner
+        let word = scanner.tokenStart..<scanner.index
+        if scanner.spells(word, "load") { return probe.next() == .string }
+        guard scanner.spells(word, "prepare"), [.word, .quotedName].contains(probe.next()) else { return false }
+        return skip("as", &probe) || probe.next() == .symbol(UInt8(ascii: "("))
+    }
+
+    /// The first argument of a call, in lower case, if it is a plain ASCII constant with at most a cast.
     private static func constant(behind scanner: PostgresScanner) -> String? {
         var probe = scanner
         guard probe.next() == .symbol(UInt8(ascii: "(")), probe.next() == .string else { return nil }
         let text = probe.string(probe.tokenStart..<probe.index)
-        guard text.hasPrefix("'"), text.hasSuffix("'") else { return nil }
-        guard probe.next() != .symbol(UInt8(ascii: "|")) else { return nil }
+        guard text.hasPrefix("'"), text.hasSuffix("'"), text.isASCII else { return nil }
+        var token = probe.next()
+        while [.word, .symbol(UInt8(ascii: ":")), .symbol(UInt8(ascii: "."))].contains(token) { token = probe.next() }
         let name = text.dropFirst().dropLast().lowercased()
-        return name.contains("'") ? nil : name
+        // A RESET could not name a longer part.
+        let isPlain = !name.contains("'") && name.split(separator: ".").allSatisfy { $0.count <= Self.longestName }
+        return token == .symbol(UInt8(ascii: ",")) && isPlain ? name : nil
     }
 
     /// Whether the `set_config` just read is a call whose last argument is not the constant true.
@@ -514,7 +545,7 @@ public struct PostgresClassifier {
         var probe = scanner
         guard probe.next() == .symbol(UInt8(ascii: "(")) else { return false }
         var depth = 1
-        var isLocal = false
+        var (isLocal, beginsArgument) = (false, false)
         while true {
             let token = probe.next()
             let range = probe.tokenStart..<probe.index
@@ -523,7 +554,8 @@ public struct PostgresClassifier {
             if token == .symbol(UInt8(ascii: "(")) { depth += 1 }
             if token == .symbol(UInt8(ascii: ")")) { depth -= 1 }
             if depth == 0 { return !isLocal }
-            isLocal = probe.spells(range, "true") || probe.spells(range, "'true'") || probe.spells(range, "'t'")
+            isLocal = beginsArgument && ["true", "'true'", "'t'"].contains { probe.spells(range, $0) }
+            beginsArgument = token == .symbol(UInt8(ascii: ","))
         }
     }
 

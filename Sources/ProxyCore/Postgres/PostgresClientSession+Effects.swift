@@ -129,6 +129,8 @@ extension PostgresClientSession {
             needsAudit = true
             noteCustomNames(effect.customNames)
             if effect.pins.contains(.processState) { backend?.hasProcessState = true }
+            // A DO block may have committed a parameter that the audit has no name for.
+            if effect.pins.contains(.unknownSetting) { pin(.unknownSetting, by: effect.fingerprint) }
         }
     }
 

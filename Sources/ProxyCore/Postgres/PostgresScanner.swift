@@ -67,7 +67,7 @@ public struct PostgresScanner: ScannedText {
         if second == UInt8(ascii: "'") {
             switch first | 0x20 {
             case UInt8(ascii: "e"):
-                index = endOfQuoted(from: index + 1, backslashes: true)
+                index = endOfEscapeString(from: index + 1)
                 return .string
             case UInt8(ascii: "b"), UInt8(ascii: "x"), UInt8(ascii: "n"):
                 index = endOfQuoted(from: index + 1, backslashes: backslashes)
@@ -79,6 +79,18 @@ public struct PostgresScanner: ScannedText {
         while end < text.count, PostgresScanner.continuesWord(text[end]) { end += 1 }
         index = end
         return .word
+    }
+
+    /// A constant that is continued on another line keeps its escapes.
+    private func endOfEscapeString(from start: Int) -> Int {
+        var probe = self
+        probe.index = start
+        while true {
+            let end = endOfQuoted(from: probe.index, backslashes: true)
+            probe.index = end
+            probe.skipBlank()
+            guard byte(probe.index) == UInt8(ascii: "'") else { return end }
+        }
     }
 
     private mutating func skipBlank() {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// How one SQL statement affects its session, as far as its text shows.
 public struct StatementEffect: Equatable, Sendable {
     public enum Kind: Equatable, Sendable {
@@ -69,6 +71,13 @@ public struct StatementEffect: Equatable, Sendable {
         changesParsing = changesParsing || other.changesParsing
         changesSchema = changesSchema || other.changesSchema
         customNames += other.customNames
+    }
+
+    /// Has the audit ask for a parameter if it is a custom one. A name that is not ASCII pins instead, because its
+    /// bytes depend on the client's encoding.
+    mutating func watch(_ name: String) {
+        guard name.contains(".") else { return }
+        if name.isASCII { customNames.append(name) } else { pins.insert(.unknownSetting) }
     }
 
     var isPlain: Bool { kind == .plain && pins.isEmpty && !needsAudit && !changesParsing && !changesSchema }
