@@ -223,7 +223,7 @@ public struct MySQLClassifier: Sendable {
         for _ in 0..<12 {
             let token = scanner.next()
             if token == .end || token == MySQLClassifier.semicolon { return }
-            if token == .word, scanner.isWord("temporary") { temporary = true }
+            if scanner.isWord("temporary") { temporary = true }
             if token == .word,
                 scanner.isWord("procedure") || scanner.isWord("function") || scanner.isWord("trigger")
                     || scanner.isWord("event") || scanner.isWord("package")
@@ -231,13 +231,13 @@ public struct MySQLClassifier: Sendable {
                 routine = true
                 break
             }
-            if temporary, token == .word, scanner.isWord("table") || scanner.isWord("sequence") {
+            if temporary, scanner.isWord("table") || scanner.isWord("sequence") {
                 effects.pins.insert(.temporaryObject)
                 effects.changes.append(.createTemporary(objectName(&scanner)))
                 break
             }
-            if token == .word, scanner.isWord("table") || scanner.isWord("view") || scanner.isWord("index") { break }
-            if token == .word, scanner.isWord("database") || scanner.isWord("schema") { break }
+            if scanner.isWord("table") || scanner.isWord("view") || scanner.isWord("index") { break }
+            if scanner.isWord("database") || scanner.isWord("schema") { break }
         }
         guard routine else { return body(&scanner, &effects) }
         effects.flags.insert(.definesRoutine)
@@ -256,7 +256,7 @@ public struct MySQLClassifier: Sendable {
     /// The table name after IF [NOT] EXISTS.
     private func objectName(_ scanner: inout MySQLScanner) -> MySQLEffects.Table? {
         var token = scanner.next()
-        while token == .word, scanner.isWord("if") || scanner.isWord("not") || scanner.isWord("exists") {
+        while scanner.isWord("if") || scanner.isWord("not") || scanner.isWord("exists") {
             token = scanner.next()
         }
         guard token == .word || token == .quotedName else { return nil }
@@ -274,18 +274,18 @@ public struct MySQLClassifier: Sendable {
     private func drop(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         effects.flags.insert(.definition)
         var token = scanner.next()
-        if token == .word, scanner.isWord("prepare") {
+        if scanner.isWord("prepare") {
             token = scanner.next()
             if token == .word || token == .quotedName {
                 effects.changes.append(.deallocate(scanner.name(scanner.token)))
             }
             return body(&scanner, &effects)
         }
-        if token == .word, scanner.isWord("temporary") { token = scanner.next() }
-        if token == .word, scanner.isWord("database") || scanner.isWord("schema") {
+        if scanner.isWord("temporary") { token = scanner.next() }
+        if scanner.isWord("database") || scanner.isWord("schema") {
             effects.flags.insert(.dropsDatabase)
         }
-        guard token == .word, scanner.isWord("table") || scanner.isWord("tables") || scanner.isWord("sequence") else {
+        guard scanner.isWord("table") || scanner.isWord("tables") || scanner.isWord("sequence") else {
             if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
             return
         }
@@ -300,8 +300,8 @@ public struct MySQLClassifier: Sendable {
 
     private func lock(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         let token = scanner.next()
-        if token == .word, scanner.isWord("table") || scanner.isWord("tables") { effects.lockTables() }
-        if token == .word, scanner.isWord("instance") { effects.pins.insert(.processState) }
+        if scanner.isWord("table") || scanner.isWord("tables") { effects.lockTables() }
+        if scanner.isWord("instance") { effects.pins.insert(.processState) }
         if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
     }
 
@@ -316,8 +316,8 @@ public struct MySQLClassifier: Sendable {
         while true {
             let token = scanner.next()
             if token == .end || token == MySQLClassifier.semicolon { return }
-            if token == .word, scanner.isWord("table") || scanner.isWord("tables") { tables = true }
-            if tables, token == .word, scanner.isWord("lock") || scanner.isWord("export") {
+            if scanner.isWord("table") || scanner.isWord("tables") { tables = true }
+            if tables, scanner.isWord("lock") || scanner.isWord("export") {
                 effects.lockTables()
             }
         }
@@ -325,10 +325,10 @@ public struct MySQLClassifier: Sendable {
 
     private func xa(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         let token = scanner.next()
-        if token == .word, scanner.isWord("start") || scanner.isWord("begin") {
+        if scanner.isWord("start") || scanner.isWord("begin") {
             effects.pins.insert(.distributedTransaction)
         }
-        if token == .word, scanner.isWord("commit") || scanner.isWord("rollback") { effects.flags.insert(.endsXA) }
+        if scanner.isWord("commit") || scanner.isWord("rollback") { effects.flags.insert(.endsXA) }
         if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
     }
 
@@ -358,7 +358,7 @@ public struct MySQLClassifier: Sendable {
         guard token == .word || token == .quotedName else { return body(&scanner, &effects) }
         let name = scanner.name(scanner.token)
         token = scanner.next()
-        guard token == .word, scanner.isWord("from") else { return body(&scanner, &effects) }
+        guard scanner.isWord("from") else { return body(&scanner, &effects) }
         var prepared = MySQLEffects()
         if let end = dynamicText(after: scanner, &prepared) {
             let text = scanner.string(start..<end)
@@ -403,7 +403,7 @@ public struct MySQLClassifier: Sendable {
 
     private func deallocate(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         var token = scanner.next()
-        if token == .word, scanner.isWord("prepare") { token = scanner.next() }
+        if scanner.isWord("prepare") { token = scanner.next() }
         if token == .word || token == .quotedName { effects.changes.append(.deallocate(scanner.name(scanner.token))) }
         if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
     }

@@ -39,7 +39,7 @@ extension MySQLClientSession {
     ) {
         let succeeded = report.error == nil
         // A failed text may have run in part, so its pins hold until an audit or a DROP clears them.
-        pin(effects.pins.subtracting(succeeded ? [] : .largeStatement))
+        pin(effects.pins)
         // Never subject to `excusedPins`: the next client's changes would not be reported.
         if effects.flags.contains(.changesTracking) { pin(.processState) }
         if effects.flags.contains(.setsSystemVariable), !backend.tracks { pin(.unknownSetting) }

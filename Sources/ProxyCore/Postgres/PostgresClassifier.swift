@@ -472,7 +472,7 @@ public struct PostgresClassifier {
         let token = scanner.next()
         guard token == .word else { return ended(token, &scanner) }
         let all = scanner.spells(scanner.tokenStart..<scanner.index, "all")
-        return finish(&scanner, all ? .discardAll : .discardOther, needsAudit: !all)
+        return finish(&scanner, all ? .discardAll : .plain, needsAudit: !all)
     }
 
     /// A DO block's code is a string; what it does is found by asking the server afterwards.

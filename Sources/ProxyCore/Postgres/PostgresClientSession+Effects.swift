@@ -59,7 +59,6 @@ extension PostgresClientSession {
             backend.forgetPrepared()
             backend.unnamedSerial = nil
             pins = []
-        case .discardOther: break
         case .prepare, .execute: break
         case .deallocate(let name, _):
             if let id = effect.deallocatedID ?? statements.find(name)?.id { backend.forget(id: id) }

@@ -188,7 +188,7 @@ extension PostgresClientSession {
             guard statements.find(name) != nil else { return false }
             statements.remove(Array(name.utf8))
             complete("DEALLOCATE", &out)
-        case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .discardOther,
+        case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset,
             .prepare, .execute:
             return false
         }

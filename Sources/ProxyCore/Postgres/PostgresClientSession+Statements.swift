@@ -71,7 +71,7 @@ extension PostgresClientSession {
                 backend.remember(statement, at: registry.second())
             case .deallocateAll: isAllDeallocated = true
             case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
-                .discardAll, .discardOther:
+                .discardAll:
                 continue
             }
         }

@@ -17,8 +17,6 @@ public struct StatementEffect: Equatable, Sendable {
         case reset(name: String)
         case resetAll
         case discardAll
-        /// DISCARD PLANS, SEQUENCES or TEMP.
-        case discardOther
         /// SQL-level prepared statements; the name's place in the text lets it be replaced.
         case prepare(name: String, at: Range<Int>)
         case execute(name: String, at: Range<Int>)
@@ -29,7 +27,7 @@ public struct StatementEffect: Equatable, Sendable {
             switch self {
             case .set(let name, _), .reset(let name): SessionSettings.affectsParsing(name)
             case .resetAll, .discardAll: true
-            case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .discardOther, .prepare,
+            case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .prepare,
                 .execute, .deallocate, .deallocateAll:
                 false
             }
@@ -90,7 +88,7 @@ public struct StatementEffect: Equatable, Sendable {
         switch kind {
         case .prepare, .execute, .deallocate: true
         case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
-            .discardAll, .discardOther, .deallocateAll:
+            .discardAll, .deallocateAll:
             false
         }
     }
