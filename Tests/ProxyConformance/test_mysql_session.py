@@ -123,6 +123,16 @@ def test_variables_assigned_by_expressions(maria):
     assert maria.no_pins()
 
 
+@pytest.mark.parametrize("script, home", [("{}; USE other", "app"), ("USE other; {}; USE app", "other")])
+def test_a_statement_stays_in_the_database_that_a_script_prepared_it_in(maria, script, home):
+    maria.primary.run(f"CREATE TABLE {home}.home AS SELECT '{home}' AS name")
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        run(c, script.format("PREPARE s FROM 'SELECT name FROM home'"))
+        churn(maria)
+        assert one(c, "EXECUTE s") == home
+    assert maria.no_pins()
+
+
 def test_long_variables_are_not_truncated(maria):
     c = maria.connect()
     run(c, "SELECT REPEAT('x', 5000) INTO @a")

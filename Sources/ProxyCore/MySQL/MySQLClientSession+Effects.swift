@@ -22,8 +22,13 @@ extension MySQLClientSession {
         if effects.flags.contains(.changesInsertID) { needsInsertID = true }
         let before = settings
         updateSettings(effects, report, on: backend)
-        // On another backend, the prepared statements would be replayed in the new database.
-        if !before.content.prepared.isEmpty, settings.content.database != before.content.database { pin(.processState) }
+        // On another backend, the prepared statements would be replayed in the database that is current now.
+        let prepares = effects.changes.contains { if case .prepare = $0 { true } else { false } }
+        if settings.content.database != before.content.database || prepares && report.track.schema != nil,
+            !settings.content.prepared.isEmpty
+        {
+            pin(.processState)
+        }
         noteUnexplainedChanges(effects, report, since: before)
         // An error does not report the state changes that preceded it.
         if effects.flags.contains(.calls), report.error != nil || report.track.stateChanged {
