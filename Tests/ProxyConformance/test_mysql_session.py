@@ -133,6 +133,37 @@ def test_a_statement_stays_in_the_database_that_a_script_prepared_it_in(maria, s
     assert maria.no_pins()
 
 
+@pytest.mark.parametrize("name, charset", [("größe", "latin1"), ("`a``b`", "utf8mb4")])
+def test_a_variable_with_an_unusual_name_does_not_leak(maria, name, charset):
+    with maria.connect(charset=charset) as c, maria.connect(charset=charset) as other:
+        run(c, f"SET @{name} = 5")
+        for _ in range(4):
+            assert [one(client, f"SELECT @{name}") for client in (other, c)] == [None, 5]
+    assert maria.no_pins()
+
+
+@mariadb_only
+def test_the_first_statement_of_a_block_does_not_leak(maria):
+    with maria.connect() as c, maria.connect() as other:
+        run(c, "IF 1 THEN SET @@foreign_key_checks = 0; END IF")
+        for _ in range(4):
+            assert [one(client, "SELECT @@foreign_key_checks") for client in (other, c)] == [1, 0]
+    assert maria.no_pins()
+
+
+@reads_state_back
+@pytest.mark.parametrize("ending, reasons", [("DEALLOCATE PREPARE s;", []), ("", ["server process state"])])
+def test_a_procedure_that_leaves_a_prepared_statement_pins(maria, ending, reasons):
+    maria.primary.run(f"""CREATE OR REPLACE PROCEDURE app.dynamic() BEGIN
+        SET @text = CONCAT('DO ', 1); PREPARE s FROM @text; EXECUTE s; {ending} END""")
+    # The server counts the statements of a backend's earlier clients too.
+    maria.restart_proxy()
+    with maria.connect() as c:
+        run(c, "CALL dynamic()", "DO 1")
+        assert maria.reasons() == reasons
+    assert maria.no_pins()
+
+
 def test_long_variables_are_not_truncated(maria):
     c = maria.connect()
     run(c, "SELECT REPEAT('x', 5000) INTO @a")

@@ -46,7 +46,10 @@ import Testing
         ("SET NAMES utf8 /*!40101 COLLATE utf8_bin */", [.names("NAMES utf8 COLLATE utf8_bin")]),
         ("SET timestamp = DEFAULT", [.forget("timestamp")]),
         ("PREPARE `S` FROM 'SELECT ?'", [.prepare("s", "PREPARE `S` FROM 'SELECT ?'")]),
+        ("PREPARE s FROM /*!50000 'SELECT 1' */", [.prepare("s", "PREPARE s FROM 'SELECT 1'")]),
         ("DEALLOCATE PREPARE s", [.deallocate("s")]),
+        ("ALTER EVENT e DO BEGIN DO 1; DROP TEMPORARY TABLE t; SET @a = 1; END", []),
+        ("CREATE TEMPORARY TABLE \u{FFFD} (x int)", [.createTemporary(nil)]),
         ("SELECT GET_LOCK('x', 10)", [.lock("'x'")]),
         ("CREATE TEMPORARY TABLE IF NOT EXISTS db.`T` (x int)", [.createTemporary(MySQLEffects.Table("T", in: "db"))]),
         ("DROP TEMPORARY TABLE IF EXISTS a, b.c", [.drop(.init("a")), .drop(.init("c", in: "b"))]),
@@ -89,6 +92,7 @@ import Testing
         ("BINLOG 'AAAA'", .processState), ("SET RESOURCE GROUP batch", .processState),
         ("SET SESSION AUTHORIZATION bob", .processState), ("PREPARE s FROM 'CALL p()'", .processState),
         ("PREPARE s FROM 'SET TRANSACTION READ ONLY'", .processState),
+        ("SET @@session.`insert_id` = 500", .processState), ("PREPARE é FROM 'SELECT 1'", .processState),
         ("SELECT /*+ SET_VAR(TimeStamp=1) */ NOW()", .processState),
         ("EXECUTE IMMEDIATE '/*!80000 SET NAMES latin1 */'", .processState),
     ])
@@ -108,7 +112,10 @@ import Testing
         }
     }
 
-    @Test(arguments: ["/*!80000 % */", "/*M! % */", "IF 0 THEN DO 1; %; END IF", "WHILE 0 DO DO 1; %; END WHILE"])
+    @Test(arguments: [
+        "/*!80000 % */", "/*M! % */", "IF 0 THEN DO 1; %; END IF", "WHILE 0 DO DO 1; %; END WHILE",
+        "IF 0 THEN %; END IF",
+    ])
     func `a statement that the server may skip is not taken for granted`(frame: String) {
         func framed(_ text: String) -> MySQLEffects { effects(frame.split(separator: "%").joined(separator: text)) }
         #expect(framed("SET @a = 1").flags.contains(.returnsVariables))

@@ -72,7 +72,7 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("deallocate") { return deallocate(&scanner, &effects) }
             if scanner.isWord("delete") { effects.changesRows = true }
         case UInt8(ascii: "a"):
-            if scanner.isWord("alter") { alter(scanner, &effects) }
+            if scanner.isWord("alter") { return alter(&scanner, &effects) }
         case UInt8(ascii: "l"):
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
             if scanner.isWord("loop") { effects.beginCompound() }
@@ -117,6 +117,7 @@ public struct MySQLClassifier: Sendable {
         var previousInto = false
         var sawVariable = false
         while true {
+            if effects.isConditional, Self.precedesStatement(scanner) { return }
             let token = scanner.next()
             switch token {
             case .end, MySQLClassifier.semicolon: return
@@ -134,6 +135,13 @@ public struct MySQLClassifier: Sendable {
             case .string, .number, .symbol: break
             }
         }
+    }
+
+    /// Whether a block of a compound statement begins here, with a statement whose effects only its text shows.
+    private static func precedesStatement(_ scanner: MySQLScanner) -> Bool {
+        guard ["then", "else", "do", "loop", "repeat", "begin"].contains(where: scanner.isWord) else { return false }
+        var probe = scanner
+        return probe.next() == .word && ["set", "prepare", "execute", "deallocate"].contains(where: probe.isWord)
     }
 
     /// Query builders quote function names too.
@@ -219,7 +227,6 @@ public struct MySQLClassifier: Sendable {
     private func create(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         effects.flags.insert(.definition)
         var temporary = false
-        var routine = false
         for _ in 0..<12 {
             let token = scanner.next()
             if token == .end || token == MySQLClassifier.semicolon { return }
@@ -228,8 +235,7 @@ public struct MySQLClassifier: Sendable {
                 scanner.isWord("procedure") || scanner.isWord("function") || scanner.isWord("trigger")
                     || scanner.isWord("event") || scanner.isWord("package")
             {
-                routine = true
-                break
+                return routine(&scanner, &effects)
             }
             if temporary, scanner.isWord("table") || scanner.isWord("sequence") {
                 effects.pins.insert(.temporaryObject)
@@ -239,21 +245,28 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("table") || scanner.isWord("view") || scanner.isWord("index") { break }
             if scanner.isWord("database") || scanner.isWord("schema") { break }
         }
-        guard routine else { return body(&scanner, &effects) }
+        body(&scanner, &effects)
+    }
+
+    /// A routine's body is not executed now, and its semicolons do not separate statements.
+    private func routine(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         effects.flags.insert(.definesRoutine)
-        // A routine's body is not executed now, and its semicolons do not separate statements.
         while scanner.next() != .end {}
     }
 
-    private func alter(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
+    private func alter(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         effects.flags.insert(.definition)
         var probe = scanner
+        var isEvent = false
         while ![.end, MySQLClassifier.semicolon].contains(probe.next()) {
             if probe.isWord("rename") { effects.flags.insert(.renames) }
+            if probe.isWord("event") { isEvent = true }
+            if isEvent, probe.isWord("do") { return routine(&scanner, &effects) }
         }
+        body(&scanner, &effects)
     }
 
-    /// The table name after IF [NOT] EXISTS.
+    /// The table name after IF [NOT] EXISTS; nil if it cannot be told from other names.
     private func objectName(_ scanner: inout MySQLScanner) -> MySQLEffects.Table? {
         var token = scanner.next()
         while scanner.isWord("if") || scanner.isWord("not") || scanner.isWord("exists") {
@@ -268,7 +281,7 @@ public struct MySQLClassifier: Sendable {
             table = MySQLEffects.Table(probe.exactName(probe.token), in: table.name)
             scanner = probe
         }
-        return table
+        return table.name.isLossy || table.database?.isLossy == true ? nil : table
     }
 
     private func drop(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
@@ -353,17 +366,17 @@ public struct MySQLClassifier: Sendable {
     }
 
     private func prepare(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
-        let start = scanner.tokenStart
         var token = scanner.next()
         guard token == .word || token == .quotedName else { return body(&scanner, &effects) }
-        let name = scanner.name(scanner.token)
+        let (name, written) = (scanner.name(scanner.token), scanner.string(scanner.token))
         token = scanner.next()
         guard scanner.isWord("from") else { return body(&scanner, &effects) }
         var prepared = MySQLEffects()
-        if let end = dynamicText(after: scanner, &prepared) {
-            let text = scanner.string(start..<end)
+        if let constant = dynamicText(after: scanner, &prepared) {
+            // Built from tokens, as in `names`.
+            let text = "PREPARE \(written) FROM \(scanner.string(constant))"
             effects.changes.append(.prepare(name, text))
-            if text.isLossy { effects.pins.insert(.processState) }
+            if text.isLossy || !written.isASCII { effects.pins.insert(.processState) }
         }
         // EXECUTE does not show what the statement does, so its lasting effects count from now.
         let isLasting = !prepared.flags.isDisjoint(with: [.calls, .setsTransaction])
@@ -381,8 +394,8 @@ public struct MySQLClassifier: Sendable {
         body(&scanner, &effects)
     }
 
-    /// Adds the effects of the text that PREPARE or EXECUTE IMMEDIATE is given. Returns its end if it is a constant.
-    private func dynamicText(after scanner: MySQLScanner, _ effects: inout MySQLEffects) -> Int? {
+    /// Adds the effects of the text that PREPARE or EXECUTE IMMEDIATE is given. Returns its place if it is a constant.
+    private func dynamicText(after scanner: MySQLScanner, _ effects: inout MySQLEffects) -> Range<Int>? {
         var text = scanner
         let token = text.next()
         var probe = text
@@ -398,7 +411,7 @@ public struct MySQLClassifier: Sendable {
             if inner.hasConditionalComment { effects.isConditional = true }
         }
         effects.shortcut = nil
-        return text.index
+        return text.token
     }
 
     private func deallocate(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
@@ -558,7 +571,9 @@ extension MySQLClassifier {
 
     private func note(_ assignment: Assignment, _ effects: inout MySQLEffects) {
         if assignment.isUserVariable {
-            guard let constant = assignment.constant, MySQLClassifier.isRepeatable(constant) else {
+            // Any other name depends on the character set, or has escapes.
+            let isPlain = assignment.name.utf8.allSatisfy { $0 < 0x80 && !#"\'"`"#.utf8.contains($0) }
+            guard isPlain, let constant = assignment.constant, MySQLClassifier.isRepeatable(constant) else {
                 effects.flags.insert(.assignsVariables)
                 return
             }

@@ -43,6 +43,9 @@ extension MySQLClientSession {
             text += """
                  UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
                 WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0 \
+                UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
+                WHERE VARIABLE_NAME IN ('COM_PREPARE_SQL','COM_DEALLOC_SQL') \
+                HAVING SUM(IF(VARIABLE_NAME='COM_PREPARE_SQL',1,-1)*VARIABLE_VALUE)>0 \
                 UNION ALL SELECT 't','','','','' FROM DUAL WHERE NOT (CURRENT_ROLE()<=>\
                 (SELECT MAX(ROLE_NAME) FROM information_schema.APPLICABLE_ROLES WHERE IS_DEFAULT='YES'))
                 """
@@ -103,7 +106,12 @@ extension MySQLClientSession {
                 guard let value = row[2] else { continue }
                 let literal = MySQLText.literal(
                     hex: value, type: row[3] ?? "", characterSet: row[4] ?? "", collation: collations[name] ?? "")
-                if let literal { variables["@" + name] = literal } else { pin(.userVariable) }
+                // The table shows a name's bytes that are not UTF-8 as question marks.
+                if let literal, name.isASCII, !name.contains("?") {
+                    variables["@" + name] = literal
+                } else {
+                    pin(.userVariable)
+                }
             }
         }
         if pins.contains(.advisoryLock), !unknownLock, !held {

@@ -131,6 +131,10 @@ public struct MySQLScanner: ScannedText {
             index = endOfQuoted(from: index, backslashes: false)
         default:
             while MySQLScanner.continuesWord(byte(index)) || byte(index) == UInt8(ascii: ".") { skipCharacter() }
+            // The name after a scope may be quoted.
+            if system, isPair(UInt8(ascii: "."), UInt8(ascii: "`"), at: index - 1) {
+                index = endOfQuoted(from: index, backslashes: false)
+            }
         }
         return system ? .systemVariable : .userVariable
     }
