@@ -24,6 +24,8 @@ package struct ExpiryClock: Sendable {
         if let trusted, now - trusted.at < Self.probation {
             let expected = trusted.time + UInt64((now - trusted.at) / .microseconds(1))
             if wall > expected + Self.toleranceMicroseconds { return expected }
+            // Keep the earlier reading, or the return from a step back would count as a leap.
+            if wall + Self.toleranceMicroseconds < expected { return wall }
         }
         trusted = (wall, now)
         return wall

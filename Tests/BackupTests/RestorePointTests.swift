@@ -196,4 +196,11 @@ import VolumeModel
         let times = readings.map { clock.read($0, at: start + .seconds($1)) }
         #expect(times == [5, 1_000_005, 1 << 50, 7])
     }
+
+    @Test func `a clock that returns from a step back is believed at once`() {
+        var clock = ExpiryClock()
+        let start = ContinuousClock.now
+        let walls: [UInt64] = [1 << 50, 7, 1 << 50 + 2_000_000]
+        #expect(walls.enumerated().map { clock.read($1, at: start + .seconds($0)) } == walls)
+    }
 }
