@@ -37,6 +37,14 @@ package enum PrivateFile {
         guard fsync(directory) == 0 else { throw FileError("sync", path) }
     }
 
+    /// Removes the temporary files of processes that were killed in `write`. No other process may be writing `path`.
+    package static func removeLeftovers(of path: String) {
+        let (parent, name) = ((path as NSString).deletingLastPathComponent, (path as NSString).lastPathComponent)
+        for other in (try? Directory.names(in: parent)) ?? [] where other.hasPrefix("\(name).") {
+            if other.hasSuffix(".new") { unlink("\(parent)/\(other)") }
+        }
+    }
+
     /// Creates an empty file if there is none, for a library that would make it readable to all. Errors are left for
     /// that library to report.
     package static func reserve(_ path: String) {

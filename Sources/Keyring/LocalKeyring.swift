@@ -156,7 +156,12 @@ package final class LocalKeyring: KeyProvider {
     package func expired(at moment: Date) -> Set<String> { keys.withLock { $0.expired(now: moment) } }
 
     /// Permanently removes expired keys, which makes everything sealed under them unreadable.
-    package func remove(_ expired: Set<String>) throws { try change { $0.remove(expired, now: Self.now) } }
+    package func remove(_ expired: Set<String>) throws {
+        try change { keys in
+            PrivateFile.removeLeftovers(of: path)
+            keys.remove(expired, now: Self.now)
+        }
+    }
 
     /// Changes the keys and the file, or neither.
     private func change<Result: Sendable>(_ body: (inout MasterKeys) throws -> Result) throws -> Result {

@@ -120,6 +120,14 @@ import Testing
         #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume") == key)
     }
 
+    @Test func `deleted keys do not survive in the temporary file of a killed writer`() throws {
+        defer { clean() }
+        let ring = try LocalKeyring(path: path, create: true)
+        try FileManager.default.copyItem(atPath: path, toPath: "\(path).1.new")
+        try ring.remove([])
+        #expect(!FileManager.default.fileExists(atPath: "\(path).1.new"))
+    }
+
     @Test func `replacing the file with an older copy loses no keys`() throws {
         defer { clean() }
         let ring = try LocalKeyring(path: path, create: true)
