@@ -71,7 +71,11 @@ public struct Tenure: Hashable, Sendable {
 
     /// Whether a tenure received from the network is valid.
     public var isWellFormed: Bool {
-        guard (1...2).contains(membership.sets.count), membership.sets.allSatisfy({ !$0.isEmpty }) else { return false }
+        guard (1...2).contains(membership.sets.count) else { return false }
+        // A repeated node would count several times, and a larger set would have quorums that do not overlap.
+        for set in membership.sets where !(1...Membership.copies).contains(set.count) || Set(set).count < set.count {
+            return false
+        }
         guard membership.epoch.value < .max / 2 else { return false }
         var last = VolumeEpoch.none
         for truncation in truncations {

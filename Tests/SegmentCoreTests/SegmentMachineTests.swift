@@ -279,6 +279,7 @@ private typealias F = SegmentFixture
 
     @Test(arguments: [
         Tenure(membership: Membership(epoch: MembershipEpoch(9), sets: []), revision: 9),
+        Tenure(membership: Membership(epoch: MembershipEpoch(9), sets: [[F.nodes[0], F.nodes[0]]]), revision: 9),
         F.tenure(5, from: 10, bound: 5),
         F.tenure(2, after: F.tenure(5).truncations),
     ])
