@@ -30,6 +30,9 @@ public struct BlockEntry: Sendable {
     /// The whole entry, head included.
     public var bytes: ByteBuffer
 
+    /// File, block, LSN, number of ranges, flags, padding, bytes of data.
+    private typealias Head = (UInt64, UInt64, UInt64, UInt16, UInt8, UInt8, UInt32)
+
     public var isBase: Bool { flags & Self.base != 0 }
 
     /// The entry at `offset` of a chunk's readable bytes; nil at the end. Checks all lengths, so that applying cannot
@@ -38,8 +41,9 @@ public struct BlockEntry: Sendable {
         let left = chunk.readableBytes - offset
         if left == 0 { return nil }
         let start = chunk.readerIndex + offset
-        guard left >= headBytes,
-            let (file, block, lsn, ranges, flags, _, data) = chunk.getMultiple(at: start)
+        guard
+            let (file, block, lsn, ranges, flags, _, data) = chunk.getMultipleIntegers(
+                at: start, endianness: .little, as: Head.self)
         else { throw .badChunk }
         let length = headBytes + Int(ranges) * 4 + Int(data)
         guard length <= left, let bytes = chunk.getSlice(at: start, length: length) else { throw .badChunk }
@@ -124,24 +128,6 @@ public struct BlockEntry: Sendable {
         }
         content.withUnsafeBytes { bytes in
             for run in runs { buffer.writeBytes(UnsafeRawBufferPointer(rebasing: bytes[run])) }
-        }
-    }
-}
-
-extension ByteBuffer {
-    /// The head of an entry, read in place.
-    fileprivate func getMultiple(at index: Int) -> (UInt64, UInt64, UInt64, UInt16, UInt8, UInt8, UInt32)? {
-        let offset = index - readerIndex
-        return withUnsafeReadableBytes { raw in
-            guard offset >= 0, offset + BlockEntry.headBytes <= raw.count else { return nil }
-            return (
-                UInt64(littleEndian: raw.loadUnaligned(fromByteOffset: offset, as: UInt64.self)),
-                UInt64(littleEndian: raw.loadUnaligned(fromByteOffset: offset + 8, as: UInt64.self)),
-                UInt64(littleEndian: raw.loadUnaligned(fromByteOffset: offset + 16, as: UInt64.self)),
-                UInt16(littleEndian: raw.loadUnaligned(fromByteOffset: offset + 24, as: UInt16.self)),
-                raw[offset + 26], raw[offset + 27],
-                UInt32(littleEndian: raw.loadUnaligned(fromByteOffset: offset + 28, as: UInt32.self))
-            )
         }
     }
 }

@@ -13,30 +13,22 @@ public struct RecordDecoder {
     /// The next header with its body's bytes, without interpreting the body; nil at the end.
     public mutating func nextRaw() throws(RecordError) -> (RecordHeader, ByteBuffer)? {
         if buffer.readableBytes == 0 { return nil }
-        let at = buffer.readerIndex
-        guard buffer.readableBytes >= RecordHeader.bytes,
-            let length = buffer.getInteger(at: at, endianness: .little, as: UInt32.self)
-        else { throw .truncated }
+        typealias Fields = (UInt32, UInt8, UInt8, UInt16, UInt64, UInt64, UInt32, UInt32, UInt32)
+        guard let fields = buffer.peekMultipleIntegers(endianness: .little, as: Fields.self) else { throw .truncated }
+        let (length, kindByte, flags, _, lsn, file, epoch, distance, crc) = fields
         guard length >= RecordHeader.bytes, length <= RecordHeader.longest else { throw .badLength(length) }
         guard var record = buffer.readSlice(length: Int(length)) else { throw .truncated }
-        let start = record.readerIndex
-        let kindByte: UInt8 = record.getInteger(at: start + 4) ?? 0
-        let flags: UInt8 = record.getInteger(at: start + 5) ?? 0
-        let lsn = LSN(record.getInteger(at: start + 8, endianness: .little) ?? 0)
-        let crc: UInt32 = record.getInteger(at: start + 32, endianness: .little) ?? 0
         let computed = record.withUnsafeReadableBytes { bytes in
             var zero: UInt32 = 0
             let front = bx_crc32c(0, bytes.baseAddress!, 32)
             let middle = bx_crc32c(front, &zero, 4)
             return bx_crc32c(middle, bytes.baseAddress! + RecordHeader.bytes, bytes.count - RecordHeader.bytes)
         }
-        guard crc == computed else { throw .badChecksum(lsn) }
+        guard crc == computed else { throw .badChecksum(LSN(lsn)) }
         guard let kind = RecordKind(rawValue: kindByte) else { throw .unknownKind(kindByte) }
         let header = RecordHeader(
-            length: length, kind: kind, flags: flags, lsn: lsn,
-            file: FileID(record.getInteger(at: start + 16, endianness: .little) ?? 0),
-            epoch: VolumeEpoch(record.getInteger(at: start + 24, endianness: .little) ?? 0),
-            distance: record.getInteger(at: start + 28, endianness: .little) ?? 0)
+            length: length, kind: kind, flags: flags, lsn: LSN(lsn), file: FileID(file), epoch: VolumeEpoch(epoch),
+            distance: distance)
         record.moveReaderIndex(forwardBy: RecordHeader.bytes)
         return (header, record)
     }
