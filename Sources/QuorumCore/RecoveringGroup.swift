@@ -42,10 +42,9 @@ struct RecoveringGroup: Sendable {
         }
     }
 
-    /// Whether a write quorum of the newest membership has promised and satisfies the predicate.
-    func hasQuorum(_ rules: SafetyRules, _ predicate: (SegmentReport) -> Bool) -> Bool {
-        guard let tenure else { return false }
-        return tenure.membership.hasWriteQuorum(rules) { report(of: $0).map(predicate) ?? false }
+    /// Whether a write quorum of the newest membership has promised.
+    func isClaimed(_ rules: SafetyRules) -> Bool {
+        tenure?.membership.hasWriteQuorum(rules) { report(of: $0) != nil } ?? false
     }
 
     func isOnWriteQuorum(_ part: Part, _ rules: SafetyRules) -> Bool {

@@ -241,7 +241,7 @@ public struct RecoveryMachine: Sendable {
     /// Ends the claim if all groups have their quorum, after a change in the one at `place`.
     mutating func countPromises(after place: Int, into actions: inout [RecoveryAction]) {
         if place == 0 { discover(into: &actions) }
-        guard isSettled(after: place, { [rules] group in group.hasQuorum(rules) { _ in true } }) else { return }
+        guard isSettled(after: place, { [rules] group in group.isClaimed(rules) }) else { return }
         findEnd(into: &actions)
     }
 
@@ -256,7 +256,7 @@ public struct RecoveryMachine: Sendable {
     /// Group 0's newest map says which groups there are: a group is entered there before any batch names it. A group
     /// that appears only in an older map was never opened: the takeover that left it out would have seen it.
     private mutating func discover(into actions: inout [RecoveryAction]) {
-        guard groups[0].hasQuorum(rules, { _ in true }) else { return }
+        guard groups[0].isClaimed(rules) else { return }
         let map = groups[0].tenure?.groups ?? []
         let names = Set(map.map(\.group))
         groups.removeAll { $0.group != .namespace && !names.contains($0.group) }

@@ -76,7 +76,7 @@ extension RecoveryMachine {
         var actions: [RecoveryAction] = []
         // Group 0's quorum may change the list of groups, so it comes last.
         for (place, group) in groups.enumerated().reversed() {
-            guard phase == .claiming, let tenure = group.tenure, !group.hasQuorum(rules, { _ in true }),
+            guard phase == .claiming, let tenure = group.tenure, !group.isClaimed(rules),
                 tenure.membership.hasQuorum(Membership.readQuorum, { group.report(of: $0) != nil })
             else { continue }
             let candidates = vacancies.candidates(for: tenure.membership.sets)
