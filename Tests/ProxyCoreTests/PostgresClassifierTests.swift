@@ -110,6 +110,8 @@ import Testing
         #expect(effects("SELECT set_config($1, $2, false)").first?.pins == .unknownSetting)
         #expect(effects("SELECT set_config('app.' || k, v, false) FROM t").first?.pins == .unknownSetting)
         #expect(effects("SELECT set_config($1, lower($2), TRUE), set_config($3, $4, true)").first?.pins == [])
+        // The search for the last argument ends at a nested call, or it would take quadratic time.
+        #expect(effects(#"SELECT set_config($1, "set_config"('a', 'b', true), true)"#).first?.pins == .unknownSetting)
         #expect(effects("SELECT set_config('app.a'::text, $1, false)").first?.pins == [])
     }
 

@@ -496,7 +496,8 @@ public struct PostgresClassifier {
             if !isNested, Self.beginsProcessState(token, scanner, isExecuted: isExecuted) {
                 effect.pins.insert(.processState)
             }
-            isExecuted = scanner.spells(word, "execute") || isExecuted && ["format", "("].contains { scanner.spells(word, $0) }
+            isExecuted =
+                scanner.spells(word, "execute") || isExecuted && ["format", "("].contains { scanner.spells(word, $0) }
             if ["alter", "create", "drop"].contains(where: { scanner.spells(word, $0) }) {
                 effect.changesSchema = true
             }
@@ -550,7 +551,9 @@ public struct PostgresClassifier {
             let token = probe.next()
             let range = probe.tokenStart..<probe.index
             // Stopping at a nested call keeps the scan linear.
-            if token == .end || probe.spells(range, "set_config") { return true }
+            if token == .end || probe.spells(range, "set_config") || probe.spells(range, #""set_config""#) {
+                return true
+            }
             if token == .symbol(UInt8(ascii: "(")) { depth += 1 }
             if token == .symbol(UInt8(ascii: ")")) { depth -= 1 }
             if depth == 0 { return !isLocal }
