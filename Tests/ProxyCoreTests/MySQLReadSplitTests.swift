@@ -84,6 +84,7 @@ import Testing
         "SELECT NEXTVAL(s)", "SELECT 1; SELECT 2", "SHOW TABLES", "BEGIN", "SELECT GET_LOCK('a', 1)",
         "SELECT f()", "SELECT 2fa(1)", "SELECT `f`()", "SELECT shop.count(1)", "SELECT PREVIOUS VALUE FOR s",
         "SELECT * FROM information_schema.PROCESSLIST", "SELECT * FROM `performance_schema`.threads",
+        "SELECT * FROM mysql.slow_log",
     ])
     func `writes and statements about the server or session go to the writer`(text: String) throws {
         guard case .backend = try need(session(text)) else {

@@ -17,7 +17,7 @@ enum ReadText {
     /// A session's last value of a sequence, without parentheses, and views of the particular server.
     private static let mysqlWords: [StaticString] = [
         "previous", "currval", "performance_schema", "processlist", "global_status", "innodb_trx", "innodb_locks",
-        "innodb_lock_waits",
+        "innodb_lock_waits", "session_status", "slow_log", "general_log",
     ]
 
     static func isRead(postgres text: UnsafeRawBufferPointer, backslashes: Bool) -> Bool {
