@@ -339,6 +339,7 @@ import Testing
         ("[7] FATAL:  could not receive data from WAL stream: server closed the connection unexpectedly", false),
         ("[7] FATAL:  password authentication failed for user \"has already been removed\"", false),
         ("[7] ERROR:  x FATAL:  could not start WAL streaming: has already been removed", false),
+        ("[7] STATEMENT:  \u{301}FATAL:  WAL was generated with minimal", false),
         ("\t[7] FATAL:  could not start WAL streaming: has already been removed", false),
     ])
     func `only the server can say that its stream is lost for good`(line: String, isLost: Bool) {

@@ -19,6 +19,8 @@ extension PostgresEngine {
     package static func endsStreaming(_ line: String) -> Bool {
         // Verbose logs have the SQLSTATE after the severity. A leading tab marks the continuation of a message.
         let form = /(NOTICE|WARNING|ERROR|LOG|FATAL|DETAIL|HINT|QUERY|CONTEXT|STATEMENT):  (?:[0-9A-Z]{5}: )?(.*)/
+            // A combining mark that begins the message would otherwise hide the severity.
+            .matchingSemantics(.unicodeScalar)
         guard !line.hasPrefix("\t"), let (_, severity, message) = line.firstMatch(of: form)?.output else {
             return false
         }
