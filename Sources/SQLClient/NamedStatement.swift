@@ -14,6 +14,8 @@ package struct NamedStatement: Sendable, Equatable {
     package private(set) var names: [String] = []
     /// Whether anything follows a semicolon: another statement, or the rest of a routine.
     package private(set) var isSeveral = false
+    /// Whether the text came with a `$n`, which would get the value of a named parameter.
+    package private(set) var hasOwnPlaceholder = false
 
     package init(_ sql: String, for engine: EngineKind) {
         let source = Array(sql.utf8)
@@ -46,6 +48,7 @@ package struct NamedStatement: Sendable, Equatable {
         var numbers: [String: Int] = [:]
         // The offset after the latest colon, and the offset at which a word would be a parameter name.
         var (afterColon, nameStart) = (-1, -1)
+        var wordEnd = -1
         var hasEnded = false
         // For each open bracket, whether it is a subscript rather than an ARRAY constructor.
         var subscripts: [Bool] = []
@@ -68,9 +71,13 @@ package struct NamedStatement: Sendable, Equatable {
                     numbers[name] = names.count
                 }
                 result += source[copied..<range.lowerBound - 1]
+                // A dollar sign would continue a word: in `DELETE FROM t WHERE$1`, that is an alias.
+                if isNumbered, wordEnd == range.lowerBound - 1 { result.append(UInt8(ascii: " ")) }
                 result += (isNumbered ? "$\(numbers[name, default: names.count])" : "?").utf8
                 copied = range.upperBound
             }
+            if isWord { wordEnd = range.upperBound }
+            if symbol == UInt8(ascii: "$") { hasOwnPlaceholder = true }
             if symbol == UInt8(ascii: ";") { hasEnded = true } else { isSeveral = isSeveral || hasEnded }
             let isBeforeElement = subscripts.last == false && "[,".utf8.contains(symbol)
             expectsConstructor =

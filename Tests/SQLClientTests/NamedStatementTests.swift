@@ -19,6 +19,7 @@ import Testing
                 "SELECT x[:2] FROM t WHERE a=:2 AND b IN (:1,:2)", "SELECT x[:2] FROM t WHERE a=$1 AND b IN ($2,$1)",
                 ["2", "1"]
             ),
+            ("DELETE FROM t WHERE:flag", "DELETE FROM t WHERE $1", ["flag"]),
             ("", "", []),
         ] as [(String, String?, [String])])
     func `named parameters become numbered placeholders for PostgreSQL`(sql: String, text: String?, names: [String]) {
@@ -38,6 +39,11 @@ import Testing
         let statement = NamedStatement(sql, for: .mariadb)
         #expect(statement.text == text)
         #expect(statement.names == names)
+    }
+
+    @Test(arguments: [("SELECT :a, $1", true), ("SELECT :a, a$1, '$1', $$ $1 $$", false)])
+    func `a placeholder in the server's own form is detected`(sql: String, hasOne: Bool) {
+        #expect(NamedStatement(sql, for: .postgres).hasOwnPlaceholder == hasOne)
     }
 
     @Test(arguments: [("SELECT 1;", false), ("SELECT ';' ; -- x", false), ("SELECT 1; SELECT 2", true)])

@@ -183,6 +183,9 @@ struct DataAPIService: AWSService {
 
     /// The values of a statement's placeholders, from a list of `SqlParameter`.
     private func values(_ parameters: AWSValue?, of statement: NamedStatement) throws -> [SQLParameter] {
+        guard statement.names.isEmpty || !statement.hasOwnPlaceholder else {
+            throw fault("ValidationException", "The statement contains a $ placeholder: use :name throughout.")
+        }
         var given: [String: SQLParameter] = [:]
         for parameter in parameters?.list ?? [] {
             let name = parameter["name"]?.string ?? ""
