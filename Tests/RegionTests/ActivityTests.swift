@@ -155,6 +155,12 @@ import Testing
         }
     }
 
+    @Test func `a database's name cannot hide its field`() throws {
+        let line = Self.line("LOG:  connection authorized: user=app database=\u{301}x application_name=a database=shop")
+        let event = try read(.postgres, Self.arrival.dropLast() + [line]).events.first
+        #expect(event?["databaseName"] as? String == "\u{301}x")
+    }
+
     @Test func `a session with a password on the local socket is reported`() throws {
         let lines = [
             "connection received: host=[local]",

@@ -239,9 +239,11 @@ struct PostgresActivity: ActivityReader {
 
     /// The text after `mark`, up to `end` or the end of the text.
     private static func part(of text: Substring, from mark: String, to end: String? = nil) -> String? {
-        guard let start = text.firstRange(of: mark)?.upperBound else { return nil }
-        let rest = text[start...]
-        return String(end.flatMap { rest.firstRange(of: $0) }.map { rest[..<$0.lowerBound] } ?? rest)
+        // As bytes, like `identity`.
+        let bytes = Array(text.utf8)
+        guard let start = bytes.firstRange(of: mark.utf8)?.upperBound else { return nil }
+        let stop = end.flatMap { bytes[start...].firstRange(of: $0.utf8) }?.lowerBound ?? bytes.count
+        return String(decoding: bytes[start..<stop], as: UTF8.self)
     }
 
     // MARK: - Errors
