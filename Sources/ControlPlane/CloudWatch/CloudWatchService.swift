@@ -25,7 +25,7 @@ extension CloudWatchService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let alarms = keeper.state.alarms
         let prefix = AlarmRecord.arnPrefix(account)
-        let tagged = input.string("ResourceARN").map { String($0.trimmingPrefix(prefix)) }
+        let tagged = input.string("ResourceARN").map { String($0.unicodeScalars.trimmingPrefix(prefix.unicodeScalars)) }
         let names = (input.strings("AlarmNames") ?? []) + [input.string("AlarmName"), tagged].compactMap(\.self)
         return names.map { CallResource(arn: prefix + $0, tags: alarms[$0]?.tags ?? []) }
     }
