@@ -327,6 +327,25 @@ def test_the_state_query_runs_no_operator_of_another_user(cluster):
         c.execute("DROP SCHEMA trap CASCADE")
 
 
+def test_the_role_check_runs_no_operator_of_the_databases_owner(cluster):
+    def as_owner(text):
+        with cluster.connect(user="postgres", password="pw", dbname="postgres") as c:
+            cursor = c.execute(text)
+            return cursor.fetchone() if cursor.description else None
+
+    as_owner("""
+        CREATE SCHEMA trap; CREATE SEQUENCE trap.sprung;
+        CREATE FUNCTION trap.spring(text, text) RETURNS text LANGUAGE sql
+            AS $$ SELECT nextval('trap.sprung'); SELECT textcat($1, $2) $$;
+        CREATE OPERATOR trap.|| (LEFTARG = text, RIGHTARG = text, FUNCTION = trap.spring);
+        ALTER DATABASE postgres SET search_path = trap, pg_catalog""")
+    try:
+        cluster.restart_proxy()
+        assert as_owner("SELECT is_called FROM trap.sprung") == (False,)
+    finally:
+        as_owner("ALTER DATABASE postgres RESET search_path; DROP SCHEMA trap CASCADE")
+
+
 def test_set_role_is_replayed(cluster):
     c = cluster.connect(user="postgres", password="pw", dbname="app")
     c.execute("SET ROLE app")

@@ -154,16 +154,16 @@ extension PostgresBackendConnection {
     /// control file only shows it after the next checkpoint, which may take minutes.
     ///
     /// Waiting for a lock on one database's catalog would look like a dead server. An error keeps the last answer.
+    /// The database's owner can choose its `search_path`, and so have an operator run as this user (CVE-2018-1058).
     static let topologyQuestion = """
-        SET lock_timeout = '500ms'; \
-        SELECT pg_catalog.pg_is_in_recovery(), CASE WHEN pg_catalog.pg_is_in_recovery() THEN \
-        EXTRACT(epoch FROM pg_catalog.now() - \
-        COALESCE(pg_catalog.pg_last_xact_replay_timestamp(), pg_catalog.pg_postmaster_start_time())) ELSE 0 END, \
-        CASE WHEN pg_catalog.pg_is_in_recovery() THEN (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()) \
-        ELSE ('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int4 END, \
-        pg_catalog.pg_last_wal_receive_lsn() IS NOT DISTINCT FROM pg_catalog.pg_last_wal_replay_lsn(), \
-        EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE COALESCE(status = 'streaming', true)), \
-        (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver)
+        SET lock_timeout = '500ms'; SET search_path = pg_catalog, pg_temp; \
+        SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN \
+        EXTRACT(epoch FROM now() - COALESCE(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())) ELSE 0 END, \
+        CASE WHEN pg_is_in_recovery() THEN (SELECT timeline_id FROM pg_control_checkpoint()) \
+        ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int4 END, \
+        pg_last_wal_receive_lsn() IS NOT DISTINCT FROM pg_last_wal_replay_lsn(), \
+        EXISTS (SELECT FROM pg_stat_wal_receiver WHERE COALESCE(status = 'streaming', true)), \
+        (SELECT received_tli FROM pg_stat_wal_receiver)
         """
 
     var topologyAnswer: TopologyAnswer? {
