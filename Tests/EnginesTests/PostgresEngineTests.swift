@@ -345,4 +345,16 @@ import Testing
     func `only the server can say that its stream is lost for good`(line: String, isLost: Bool) {
         #expect(PostgresEngine.endsStreaming(line) == isLost)
     }
+
+    @Test(arguments: [
+        ("CONTEXT:  WAL redo at 0/30000D8 for XLOG/PARAMETER_CHANGE: wal_level=minimal", true),
+        ("CONTEXT:  PL/pgSQL function inline_code_block line 1 at RAISE", false), ("STATEMENT:  SELECT f()", false),
+        ("ERROR:  the error of another session\n[8] STATEMENT:  SELECT f()", true),
+    ])
+    func `a FATAL message that a client has raised ends no stream`(next: String, isLost: Bool) throws {
+        let log = FileManager.default.temporaryDirectory.appending(path: "standby-\(UUID()).log")
+        defer { try? FileManager.default.removeItem(at: log) }
+        try Data("[7] FATAL:  WAL was generated with wal_level=minimal\n[7] \(next)\n".utf8).write(to: log)
+        #expect((PostgresEngine.endOfStreaming(in: log.path, from: 0) != nil) == isLost)
+    }
 }

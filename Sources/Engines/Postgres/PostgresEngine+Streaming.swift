@@ -12,18 +12,27 @@ extension PostgresEngine {
         ".history\": No such file",
     ]
 
-    /// Whether a standby's log line says that streaming can never resume: the WAL is gone, was never its source's, or
-    /// lacks changes.
-    ///
-    /// Any client can get such words logged, but not at the start of a FATAL message.
-    package static func endsStreaming(_ line: String) -> Bool {
-        // Verbose logs have the SQLSTATE after the severity. A leading tab marks the continuation of a message.
+    /// The latest complaint in a standby's log from this offset on, if it says that streaming can never resume.
+    package static func endOfStreaming(in log: String, from start: UInt64) -> String? {
+        guard let (line, after) = LogFile.tellingPassage(of: log, from: start), endsStreaming(line) else { return nil }
+        // With `exit_on_error`, a client can raise any FATAL message. The rest of the report gives it away.
+        let rest = after.compactMap { parts(of: String($0)) }
+            .prefix { ["DETAIL", "HINT", "QUERY", "CONTEXT", "STATEMENT"].contains($0.severity) }
+        return rest.contains { $0.severity == "STATEMENT" || $0.message.hasPrefix("PL/") } ? nil : line
+    }
+
+    /// Nil for a line that continues a message, and so begins with a tab.
+    private static func parts(of line: String) -> (severity: Substring, message: Substring)? {
+        // Verbose logs have the SQLSTATE after the severity.
         let form = /(NOTICE|WARNING|ERROR|LOG|FATAL|DETAIL|HINT|QUERY|CONTEXT|STATEMENT):  (?:[0-9A-Z]{5}: )?(.*)/
             // A combining mark that begins the message would otherwise hide the severity.
             .matchingSemantics(.unicodeScalar)
-        guard !line.hasPrefix("\t"), let (_, severity, message) = line.firstMatch(of: form)?.output else {
-            return false
-        }
+        return line.hasPrefix("\t") ? nil : line.firstMatch(of: form).map { ($0.1, $0.2) }
+    }
+
+    /// Whether a log line says that the WAL is gone, was never its source's, or lacks changes.
+    package static func endsStreaming(_ line: String) -> Bool {
+        guard let (severity, message) = parts(of: line) else { return false }
         if severity == "FATAL" {
             if message.hasPrefix("WAL was generated with "), message.contains("minimal") { return true }
             return streamFailures.contains(where: message.hasPrefix) && lastingCauses.contains { message.contains($0) }

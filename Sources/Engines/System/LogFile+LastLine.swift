@@ -15,6 +15,11 @@ extension LogFile {
     ///
     /// - Parameter start: the offset before which the log is ignored
     package static func tellingLine(of path: String, from start: UInt64 = 0) -> String? {
+        tellingPassage(of: path, from: start)?.line
+    }
+
+    /// The `tellingLine`, and the lines after it as they are.
+    static func tellingPassage(of path: String, from start: UInt64) -> (line: String, after: [Substring])? {
         guard let file = EngineFile.handle(forReadingAtPath: path) else { return nil }
         defer { try? file.close() }
         let size = (try? file.seekToEnd()) ?? 0
@@ -33,15 +38,14 @@ extension LogFile {
         ]
         // These only summarize the preceding lines.
         let summaries = ["contains errors", "Aborting"]
-        let telling = lines.last { line in
+        let telling = lines.lastIndex { line in
             signs.contains { line.contains($0) } && !summaries.contains { line.hasSuffix($0) }
         }
+        guard let index = telling ?? lines.indices.last else { return tail > first ? ("a very long line", []) : nil }
         // PostgreSQL prints prompts in single-user mode.
-        guard let line = (telling ?? lines.last)?.replacing("backend> ", with: "") else {
-            return tail > first ? "a very long line" : nil
-        }
+        let line = lines[index].replacing("backend> ", with: "")
         // It may quote a client that has not logged in, and ends up on a terminal.
-        return String(
-            line.unicodeScalars.filter { $0 == "\t" || $0.properties.generalCategory != .control }.map(Character.init))
+        let shown = line.unicodeScalars.filter { $0 == "\t" || $0.properties.generalCategory != .control }
+        return (String(shown.map(Character.init)), Array(lines[(index + 1)...]))
     }
 }

@@ -172,8 +172,8 @@ extension InstanceRunner {
     /// reachable, because this may be the last copy.
     func endOfStreaming() -> String? {
         guard engine.settings.engine == .postgres,
-            let said = LogFile.tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }),
-            PostgresEngine.endsStreaming(said), let source = engine.settings.replication?.source,
+            let said = PostgresEngine.endOfStreaming(in: engine.logFile, from: state.withLock { $0.tending.logBytes }),
+            let source = engine.settings.replication?.source,
             Ports.isListening(source.port, host: source.host)
         else { return nil }
         return said
