@@ -27,8 +27,14 @@ __attribute__((constructor(102))) static void guard_fork(void) { pthread_atfork(
 static ssize_t cookie_read(void *cookie, char *to, size_t length) { return bx_read_plain(((struct cookie *)cookie)->fd, to, length); }
 
 static ssize_t cookie_write(void *cookie, const char *from, size_t length) {
-    ssize_t n = bx_write_plain(((struct cookie *)cookie)->fd, from, length);
-    return n < 0 ? 0 : n; // fopencookie expects 0 on error
+    // The stream takes a short count for an error, so go on until errno says which.
+    size_t done = 0;
+    while (done < length) {
+        ssize_t n = bx_write_plain(((struct cookie *)cookie)->fd, from + done, length - done);
+        if (n <= 0) break;
+        done += (size_t)n;
+    }
+    return (ssize_t)done;
 }
 
 static int cookie_seek(void *cookie, off64_t *offset, int whence) {
