@@ -134,17 +134,19 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are ser
     private func describe(_ columns: [PostgresColumn]) throws -> [SQLColumn] {
         guard !columns.isEmpty else { return [] }
         let asked = columns.enumerated().map { place, column in
-            "(\(place), \(column.table)::oid, \(column.attribute), \(column.type)::oid)"
+            "(\(place), \(column.table)::pg_catalog.oid, \(column.attribute), \(column.type)::pg_catalog.oid)"
         }
         let answer = try ask(
             """
-            SELECT t.typname, t.typtype = 'e', c.relname, a.attname, a.attnotnull,
-                a.attidentity <> '' OR pg_catalog.pg_get_expr(d.adbin, d.adrelid) LIKE 'nextval(%'
+            SELECT t.typname, t.typtype \(op: "=") 'e', c.relname, a.attname, a.attnotnull,
+                a.attidentity \(op: "<>") ''
+                OR pg_catalog.starts_with(pg_catalog.pg_get_expr(d.adbin, d.adrelid), 'nextval(')
             FROM (VALUES \(asked.joined(separator: ", "))) AS asked (place, relation, attribute, type)
-            JOIN pg_catalog.pg_type t ON t.oid = asked.type
-            LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = asked.relation AND a.attnum = asked.attribute
-            LEFT JOIN pg_catalog.pg_class c ON c.oid = a.attrelid
-            LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
+            JOIN pg_catalog.pg_type t ON t.oid \(op: "=") asked.type
+            LEFT JOIN pg_catalog.pg_attribute a
+                ON a.attrelid \(op: "=") asked.relation AND a.attnum \(op: "=") asked.attribute
+            LEFT JOIN pg_catalog.pg_class c ON c.oid \(op: "=") a.attrelid
+            LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid \(op: "=") a.attrelid AND d.adnum \(op: "=") a.attnum
             ORDER BY place
             """, [], bytesMax: Self.catalogBytesMax)
         return zip(columns, answer.rows).map { column, facts in

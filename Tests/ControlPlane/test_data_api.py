@@ -232,6 +232,17 @@ def test_postgres_does_not_commit_a_failed_transaction(postgres_data):
     assert told["transactionStatus"] == "Rollback Complete"
 
 
+def test_describing_columns_runs_no_operator_of_another_user(postgres_data):
+    data = postgres_data
+    inside = {"transactionId": data.client.begin_transaction(**data.names)["transactionId"]}
+    for sql in ["CREATE SCHEMA trap", "SET search_path = trap, pg_catalog",
+                "CREATE FUNCTION spring(oid, oid) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RAISE 'sprung'; END $$",
+                "CREATE OPERATOR = (LEFTARG = oid, RIGHTARG = oid, FUNCTION = spring)"]:
+        data.run(sql, **inside)
+    assert data.run("SELECT 1", includeResultMetadata=True, **inside)["columnMetadata"][0]["typeName"] == "int4"
+    data.client.rollback_transaction(**data.names, **inside)
+
+
 def test_the_client_does_not_repeat_a_write_whose_connection_was_lost(postgres_data):
     postgres_data.run("CREATE TABLE once (id INT)")
     said = postgres_data.refused(

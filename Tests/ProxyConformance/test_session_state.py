@@ -317,12 +317,13 @@ def test_a_dblink_connection_does_not_outlive_its_client(cluster, end):
 
 def test_the_state_query_runs_no_operator_of_another_user(cluster):
     with cluster.connect(user="postgres", password="pw", dbname="app") as c:
-        c.execute("CREATE SCHEMA trap; SET search_path = trap; CREATE SEQUENCE sprung")
-        for operator, right in ("<>", "integer"), ("=", "regclass"):
+        c.execute("CREATE SCHEMA trap; SET search_path = trap, pg_catalog; CREATE SEQUENCE sprung")
+        for left, right in ("oid", "integer"), ("oid", "regclass"), ("oid", "oid"), ("text", "text"), ("int", "int"):
             c.execute(f"""
-                CREATE FUNCTION spring(oid, {right}) RETURNS bool LANGUAGE sql AS $$ SELECT nextval('sprung') > 0 $$;
-                CREATE OPERATOR {operator} (LEFTARG = oid, RIGHTARG = {right}, FUNCTION = spring)""")
-        c.execute("DO $$ BEGIN CREATE TEMP TABLE t (); END $$")
+                CREATE FUNCTION spring({left}, {right}) RETURNS bool LANGUAGE sql AS $$ SELECT nextval('sprung') > 0 $$;
+                CREATE OPERATOR = (LEFTARG = {left}, RIGHTARG = {right}, FUNCTION = spring);
+                CREATE OPERATOR <> (LEFTARG = {left}, RIGHTARG = {right}, FUNCTION = spring)""")
+        c.execute("DO $$ BEGIN CREATE TEMP TABLE t (); SET app.own = 1; END $$")
         assert c.execute("SELECT is_called FROM sprung").fetchone() == (False,)
         c.execute("DROP SCHEMA trap CASCADE")
 

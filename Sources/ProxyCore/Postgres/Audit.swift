@@ -9,30 +9,26 @@ internal import ClientText
 /// whose cause is gone (a dropped temporary table, a released lock).
 public enum Audit {
     /// Columns: kind, name, value. Only documented catalogs are read.
-    ///
-    /// Operands have the exact types of a built-in operator. Otherwise one that another user has put on the client's
-    /// `search_path` would match better, and run with the client's privileges (CVE-2018-1058).
     private static let script = """
         WITH listed AS (SELECT name, setting, source, context FROM pg_catalog.pg_settings) \
-        SELECT 's', name, setting FROM listed WHERE source = 'session' \
-        AND name NOT IN ('transaction_deferrable', 'transaction_isolation', 'transaction_read_only') \
-        AND context IN ('user', 'superuser') \
-        UNION ALL SELECT 's', 'role', pg_catalog.current_setting('role') \
-        WHERE pg_catalog.current_setting('role') <> 'none' \
+        SELECT 's', name, setting FROM listed WHERE source \(op: "=") 'session' \
+        AND name \(op: "<>") ALL ('{transaction_deferrable, transaction_isolation, transaction_read_only}') \
+        AND context \(op: "=") ANY ('{user, superuser}') \
+        UNION ALL SELECT 's', 'role', pg_catalog.current_setting('role') WHERE \(hasRole) \
         UNION ALL SELECT 'p', 'a', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_locks \
-        WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid() AND granted) \
+        WHERE locktype \(op: "=") 'advisory' AND pid \(op: "=") pg_catalog.pg_backend_pid() AND granted) \
         UNION ALL SELECT 'p', 'l', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels()) \
         UNION ALL SELECT 'p', 'c', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
-        UNION ALL SELECT 'p', 't', NULL WHERE pg_catalog.pg_my_temp_schema() <> 0::pg_catalog.oid AND EXISTS \
+        UNION ALL SELECT 'p', 't', NULL WHERE pg_catalog.pg_my_temp_schema() \(op: "<>") 0::pg_catalog.oid AND EXISTS \
         (SELECT FROM pg_catalog.pg_depend \
-        WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass::pg_catalog.oid \
-        AND refobjid = pg_catalog.pg_my_temp_schema())
+        WHERE refclassid \(op: "=") 'pg_catalog.pg_namespace'::pg_catalog.regclass::pg_catalog.oid \
+        AND refobjid \(op: "=") pg_catalog.pg_my_temp_schema())
         """
 
+    private static let hasRole = "pg_catalog.current_setting('role') \(op: "<>") 'none'"
+
     /// Yields a row if the user logs in with a role, so that having none is a change. Must come last.
-    private static let defaultRole = """
-        ; SET LOCAL role TO DEFAULT; SELECT 'd', 'role', NULL WHERE pg_catalog.current_setting('role') <> 'none'
-        """
+    private static let defaultRole = "; SET LOCAL role TO DEFAULT; SELECT 'd', 'role', NULL WHERE \(hasRole)"
 
     /// The query, which also asks for parameters that no catalog lists.
     ///
@@ -43,7 +39,8 @@ public enum Audit {
         let names = customNames.sorted().map { "(\(SQLText.literal($0)))" }.joined(separator: ", ")
         return script + """
              UNION ALL SELECT 's', name, pg_catalog.current_setting(name, true) \
-            FROM (VALUES \(names)) AS custom (name) WHERE name NOT IN (SELECT pg_catalog.lower(name) FROM listed) \
+            FROM (VALUES \(names)) AS custom (name) \
+            WHERE NOT (name \(op: "=") ANY (SELECT pg_catalog.lower(name) FROM listed)) \
             AND pg_catalog.current_setting(name, true) IS NOT NULL\(defaultRole)
             """
     }

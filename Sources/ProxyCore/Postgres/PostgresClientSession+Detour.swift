@@ -91,16 +91,18 @@ extension PostgresClientSession {
         let pause = (detour?.asked ?? 0) > 0 ? ", pg_catalog.pg_sleep(\(Detour.pauseSeconds))" : ""
         detour?.asked += 1
         // The sleep is evaluated first, and the position is read after it.
-        let text =
-            "SELECT (SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn FROM (SELECT 1\(pause)) pause)"
+        let text = """
+            SELECT (SELECT pg_catalog.pg_last_wal_replay_lsn() \(op: "-") '0/0'::pg_catalog.pg_lsn \
+            FROM (SELECT 1\(pause)) pause)
+            """
         return backend.beginStatement(text)
     }
 
     /// Queries the end of the last WAL record. The raw insert position may point just past the header of an empty page,
     /// a position that replay never reaches.
     static let writerPositionQuestion = """
-        SELECT lsn - '0/0'::pg_catalog.pg_lsn - \
-        CASE WHEN o = 40 THEN 40 WHEN o % 8192 = 24 THEN 24 ELSE 0 END::pg_catalog.numeric FROM \
+        SELECT lsn \(op: "-") '0/0'::pg_catalog.pg_lsn \(op: "-") CASE WHEN o \(op: "=") 40 THEN 40 \
+        WHEN (o \(op: "%") 8192) \(op: "=") 24 THEN 24 ELSE 0 END::pg_catalog.numeric FROM \
         (SELECT lsn, (pg_catalog.pg_walfile_name_offset(lsn)).file_offset AS o \
         FROM pg_catalog.pg_current_wal_insert_lsn() lsn) p
         """

@@ -151,9 +151,9 @@ public final class SessionSettings: Sendable, Equatable {
         return [
             "RESET \(SQLText.parameter(name))",
             """
-            SELECT CASE WHEN pg_catalog.current_setting(\(literal), true) = '' THEN NULL \
-            WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE pg_catalog.lower(name) = \(literal) \
-            AND vartype <> 'string') THEN pg_catalog.set_config(\(literal), '', false) END
+            SELECT CASE WHEN pg_catalog.current_setting(\(literal), true) \(op: "=") '' THEN NULL \
+            WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE pg_catalog.lower(name) \(op: "=") \(literal) \
+            AND vartype \(op: "<>") 'string') THEN pg_catalog.set_config(\(literal), '', false) END
             """,
         ]
     }
