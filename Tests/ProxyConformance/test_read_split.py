@@ -35,6 +35,18 @@ def test_a_serializable_session_does_not_keep_others_from_the_standby(pair):
         assert until(lambda: port_of(other) == pair.standby.port, 10)
 
 
+def test_the_standby_is_found_although_the_role_check_defaults_to_serializable(pair):
+    with pair.primary.connect() as primary, pair.standby.connect() as standby:
+        primary.execute("ALTER DATABASE postgres SET default_transaction_isolation = serializable")
+        try:
+            assert until(lambda: standby.execute("SELECT FROM pg_db_role_setting").rowcount, 10)
+            pair.restart_proxy()
+            with split(pair) as c:
+                assert until(lambda: port_of(c) == pair.standby.port, 10)
+        finally:
+            primary.execute("ALTER DATABASE postgres RESET default_transaction_isolation")
+
+
 def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
     cluster = pair
     writer, reader = cluster.primary.port, cluster.standby.port

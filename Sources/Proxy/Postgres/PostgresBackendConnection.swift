@@ -155,8 +155,10 @@ extension PostgresBackendConnection {
     ///
     /// Waiting for a lock on one database's catalog would look like a dead server. An error keeps the last answer.
     /// The database's owner can choose its `search_path`, and so have an operator run as this user (CVE-2018-1058).
+    /// A standby would refuse a serializable transaction.
     static let topologyQuestion = """
-        SET lock_timeout = '500ms'; SET search_path = pg_catalog, pg_temp; \
+        SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET lock_timeout = '500ms'; \
+        SET search_path = pg_catalog, pg_temp; \
         SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN \
         EXTRACT(epoch FROM now() - COALESCE(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())) ELSE 0 END, \
         CASE WHEN pg_is_in_recovery() THEN (SELECT timeline_id FROM pg_control_checkpoint()) \
