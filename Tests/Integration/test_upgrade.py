@@ -43,6 +43,8 @@ def test_a_busy_cluster_is_upgraded_and_the_upgrade_undone(region, older, newer,
     with region.connect() as connection:
         create(connection)
         connection.execute("ALTER SYSTEM SET work_mem = '7MB'")
+        for statement in "CREATE ROLE lowly", "CREATE DATABASE theirs", "ALTER DATABASE theirs SET role = lowly":
+            connection.execute(statement)
         size, = connection.execute("SELECT pg_relation_size('big')").fetchone()
     bank = Bank(region, seed, plain=3, two_phase=0, tables=1, databases=0)
     try:

@@ -21,6 +21,8 @@ extension PostgresEngine {
         var launch = base(
             "/bin/sh", mount, arguments: ["-c", Self.upgradeScript] + arguments + initdb, output: creationLogFile)
         launch.environment["BOREALIS_CLIENTS"] = nil
+        // A database's or a role's own settings would apply to pg_upgrade's sessions.
+        launch.environment["PGOPTIONS"] = "-c role=none -c statement_timeout=0"
         return launch
     }
 
