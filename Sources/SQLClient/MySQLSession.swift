@@ -12,8 +12,9 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private static let syntaxError: UInt16 = 1064
     private static let cannotPrepare: UInt16 = 1295
     private static let deadlock: UInt16 = 1213
-    /// A changed record, a lock timeout and a full lock table. Settings decide whether these end the transaction.
-    private static let conflicts: Set<UInt16> = [1020, 1205, 1206]
+    /// A changed record and a full lock table. Settings decide whether these roll the transaction back.
+    private static let conflicts: Set<UInt16> = [1020, 1206]
+    private static let lockTimeout: UInt16 = 1205
     /// Overrides the server's defaults and `init_connect`. Without autocommit, a statement outside a transaction would
     /// be rolled back when its session ends. The collation is the one that the login asks for.
     private static let settings = "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, autocommit = 1"
@@ -27,6 +28,10 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private var reader = MySQLPayloadReader(limit: MySQLSession.payloadBytesMax)
     /// Whether the server has rolled the transaction back. Unlike PostgreSQL, it still executes later statements.
     private var isRolledBack = false
+    /// Whether the transaction has ended in a failed statement that may have committed it or rolled it back.
+    private var isInDoubt = false
+    /// Whether the latest statement runs a procedure or a block.
+    private var isCalling = false
 
     init(_ server: SQLServer, _ login: SQLLogin) throws {
         let stream = try ServerStream(to: server)
@@ -74,6 +79,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     func run(
         _ statement: String, _ values: [SQLParameter], bytesMax: Int, hasColumns: Bool
     ) throws -> SQLResult {
+        isCalling = Array(statement.utf8).withUnsafeBytes { MySQLClassifier().effects(of: $0) }.flags.contains(.calls)
         try send(.prepare) { $0.writeString(statement) }
         let head = try receive()
         if values.isEmpty, Self.first(head) == 0xff, try MySQLServerError(reading: head).code == Self.cannotPrepare {
@@ -103,6 +109,12 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     }
 
     func finish(commits: Bool) throws -> Bool {
+        guard !commits || !isInDoubt else {
+            try command("ROLLBACK")
+            throw SQLFailure.refused(
+                "A failed statement has ended the transaction. The earlier statements may have been committed or "
+                    + "rolled back. The later ones were rolled back.")
+        }
         let commits = commits && !isRolledBack
         try command(commits ? "COMMIT" : "ROLLBACK")
         return commits
@@ -226,11 +238,16 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         guard Self.first(payload) == 0xff else { return payload }
         let error = try MySQLServerError(reading: payload)
         if error.code == Self.deadlock { isRolledBack = true }
-        if Self.conflicts.contains(error.code) {
-            try send(.query) { $0.writeString("DO 0") }
-            if try !MySQLOK(reading: receive()).status.contains(.inTransaction) { isRolledBack = true }
-        }
+        if Self.conflicts.contains(error.code), try !isInTransaction() { isRolledBack = true }
+        // DDL commits before it waits for its lock, and a procedure's handler may roll back.
+        if !isRolledBack, error.code == Self.lockTimeout || isCalling, try !isInTransaction() { isInDoubt = true }
         throw Self.failure(error)
+    }
+
+    /// Errors carry no status.
+    private func isInTransaction() throws -> Bool {
+        try send(.query) { $0.writeString("DO 0") }
+        return try MySQLOK(reading: receive()).status.contains(.inTransaction)
     }
 
     private func receive() throws -> ByteBuffer {

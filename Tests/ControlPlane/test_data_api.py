@@ -282,6 +282,18 @@ def test_maria_does_not_commit_the_rest_of_a_deadlocked_transaction(maria_data):
     assert maria_data.rows("SELECT n FROM locked ORDER BY id") == [[1], [1], [0]]
 
 
+def test_maria_does_not_commit_the_rest_after_a_procedure_has_rolled_back(maria_data):
+    data = maria_data
+    data.run("CREATE TABLE ordered (id INT)")
+    data.run("CREATE PROCEDURE gives_up() BEGIN ROLLBACK; SIGNAL SQLSTATE '45000'; END")
+    inside = {"transactionId": data.client.begin_transaction(**data.names)["transactionId"]}
+    data.run("INSERT INTO ordered VALUES (1)", **inside)
+    data.refused("DatabaseErrorException", "CALL gives_up()", **inside)
+    data.run("INSERT INTO ordered VALUES (2)", **inside)
+    assert "has ended" in refused("DatabaseErrorException", data.client.commit_transaction, **data.names, **inside)
+    assert data.rows("SELECT id FROM ordered") == []
+
+
 def test_batches(data, table):
     def batch(*ids, **more):
         sets = [parameters(id=number, note=f"row {number}") for number in ids]
