@@ -313,6 +313,12 @@ def test_batches(data, table):
     assert count() == 5 and batch()["updateResults"] == []
 
 
+def test_a_batch_goes_on_whatever_its_rows_contain(postgres_data):
+    told = postgres_data.client.batch_execute_statement(
+        **postgres_data.names, sql="SELECT :n * interval '1 s'", parameterSets=[parameters(n=1), parameters(n=2)])
+    assert len(told["updateResults"]) == 2
+
+
 def test_invalid_requests_are_refused(api, data, secret):
     secrets = api.client("secretsmanager")
     made = {

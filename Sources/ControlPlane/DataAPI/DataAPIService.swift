@@ -101,9 +101,12 @@ struct DataAPIService: AWSService {
         let bytesMax = DataAPIFormat().bytesMax
         let results = try await run(input, on: target) { session in
             if isAlone { try session.begin() }
-            let results = try sets.map { values in
-                // Rows are dropped at once: the limit on their size is per statement.
-                Self.generated(try run(statement, values, bytesMax: bytesMax, hasColumns: false, in: session))
+            let results = try sets.map { values -> AWSValue in
+                // Rows are dropped at once: the limit on their size is per statement, and their types do not matter.
+                do {
+                    return Self.generated(
+                        try run(statement, values, bytesMax: bytesMax, hasColumns: false, in: session))
+                } catch SQLFailure.unsupported { return [] }
             }
             if isAlone { _ = try session.finish(commits: true) }
             return results
