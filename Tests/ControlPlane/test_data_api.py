@@ -258,6 +258,8 @@ def test_a_timestamp_round_trips_whatever_the_time_zone(postgres_data):
     postgres_data.run("ALTER ROLE CURRENT_USER SET timezone = 'Asia/Tokyo'")
     try:
         assert postgres_data.rows("SELECT CAST(:t AS timestamptz)", {"t": (moment, "TIMESTAMP")}) == [[moment]]
+        assert postgres_data.rows("SELECT :t", {"t": (f"{moment}+00:00", "TIMESTAMP")}) == [[moment]]
+        postgres_data.refused("ValidationException", "SELECT :t", {"t": (f"{moment}+02:00", "TIMESTAMP")})
     finally:
         postgres_data.run("ALTER ROLE CURRENT_USER RESET timezone")
 

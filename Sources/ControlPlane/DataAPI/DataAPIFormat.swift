@@ -44,9 +44,18 @@ package struct DataAPIFormat: Sendable {
             guard type != .decimal || isDecimal(text) else {
                 throw fault("ValidationException", "Parameter \"\(name)\" is not a decimal.")
             }
+            guard type != .timestamp && type != .time || !hasOffset(text) else {
+                throw fault("ValidationException", "Parameter \"\(name)\" has a time zone offset: give it in UTC.")
+            }
             return .text(text, type)
         default: throw fault("ValidationException", "Array parameters are not supported.")
         }
+    }
+
+    /// Whether a time ends in an offset other than zero, which PostgreSQL would silently ignore.
+    private static func hasOffset(_ text: String) -> Bool {
+        let offset = text.utf8.drop { $0 != UInt8(ascii: ":") }.drop { !"+-".utf8.contains($0) }
+        return offset.contains { "123456789".utf8.contains($0) }
     }
 
     /// MariaDB would silently ignore whatever follows the leading digits, as in `1,5`.
