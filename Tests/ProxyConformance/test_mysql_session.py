@@ -457,6 +457,8 @@ def seen_by_others(maria, statement):
             return one(c, statement)
         except pymysql.err.MySQLError as error:
             return error.args[0]
+    # A pin may come one round trip after the response.
+    assert until(lambda: sum(int(pool["borrowed"]) for pool in maria.show("pools")) == len(maria.pins()), 10)
     held = [maria.connect() for _ in range(4 - len(maria.pins()))]
     for c in held:
         run(c, "BEGIN")
