@@ -6,7 +6,7 @@ public import VolumeModel
 extension SegmentMachine {
     /// Replays the journal's records at start-up, in any order. The host skips unreadable records. Losing a promise,
     /// tenure or floor means losing the segment, so the host must store those twice.
-    public mutating func replay(_ record: Durable) {
+    public mutating func replay(_ record: SegmentRecord) {
         var ignored: [SegmentAction] = []
         switch record {
         case .batch(let header, let vdl):

@@ -184,7 +184,7 @@ public struct SegmentMachine: Sendable {
     }
 
     @discardableResult
-    mutating func persist(_ record: Durable, into actions: inout [SegmentAction]) -> UInt64 {
+    mutating func persist(_ record: SegmentRecord, into actions: inout [SegmentAction]) -> UInt64 {
         lastToken += 1
         actions.append(.persist(record, token: lastToken))
         return lastToken

@@ -2,22 +2,6 @@
 
 public import VolumeModel
 
-/// One record of a segment's journal. The host keeps a batch's payload beside its record.
-public enum Durable: Hashable, Sendable {
-    /// A part of a batch, and the VDL the segment knew when it took it.
-    case batch(BatchHeader, vdl: LSN)
-    /// A promise to refuse every older writer, given to one claimant.
-    case epoch(VolumeEpoch, claimant: UInt64)
-    /// The tenure now in force; it replaces the one before.
-    case tenure(Tenure)
-    /// Layers hold all history up to here.
-    case floor(Floor)
-
-    public var isFloor: Bool { if case .floor = self { true } else { false } }
-    /// Whether losing the record means losing the segment. The host stores such records twice.
-    public var isVital: Bool { if case .batch = self { false } else { true } }
-}
-
 /// How far a segment's history is in layers, and where the log continues.
 public struct Floor: Hashable, Sendable {
     /// All the group's parts that end at or below this are in layers.
@@ -190,7 +174,7 @@ public struct SegmentReport: Hashable, Sendable {
 public enum SegmentAction: Hashable, Sendable {
     /// Append the record to the journal (for `.batch`: with the payload at hand); once it and all before it are on
     /// disk, call ``SegmentMachine/flushed(upTo:into:)``.
-    case persist(Durable, token: UInt64)
+    case persist(SegmentRecord, token: UInt64)
     case reply(Peer, SegmentReply)
     case send(NodeID, SegmentMessage)
     /// Load the payload and send the part: as `.repair` to a node, as `.batch` to a driver. If it cannot be read, call

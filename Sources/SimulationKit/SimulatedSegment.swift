@@ -11,7 +11,7 @@ internal import VolumeModel
 /// start-up or for a peer. Control records do not rot, because a real disk stores them twice.
 final class SimulatedSegment {
     struct Record {
-        var record: Durable
+        var record: SegmentRecord
         var token: UInt64
         var payload: UInt64
         var isRotten = false
@@ -46,7 +46,7 @@ final class SimulatedSegment {
         machine = SegmentMachine(volume: volume, group: group, node: node, rules: rules)
     }
 
-    func persist(_ record: Durable, token: UInt64, payload: UInt64) {
+    func persist(_ record: SegmentRecord, token: UInt64, payload: UInt64) {
         journal.append(Record(record: record, token: token, payload: payload))
         if case .batch(let header, _) = record {
             payloads[header.end] = payload

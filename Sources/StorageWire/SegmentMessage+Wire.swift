@@ -187,7 +187,7 @@ extension Refusal: WireValue {
 }
 
 /// A journal record's kind and body: 1 batch, 2 epoch, 4 tenure, 5 floor.
-extension Durable {
+extension SegmentRecord {
     public var kind: UInt8 {
         switch self {
         case .batch: 1

@@ -13,7 +13,7 @@ struct SegmentFixture {
     var machine: SegmentMachine
     private var token: UInt64 = 0
     /// Every record persisted, in order: the journal.
-    var journal: [Durable] = []
+    var journal: [SegmentRecord] = []
 
     /// - Parameter epoch: of the tenure in force, from the start of the log
     init(epoch: UInt32 = 1, group: GroupID = .namespace, rules: SafetyRules = .all) {

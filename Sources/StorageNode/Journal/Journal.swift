@@ -386,7 +386,7 @@ package final class Journal {
         return front.readableBytes <= JournalEntry.frontMax
     }
 
-    private func note(_ segment: SegmentID, _ record: Durable) {
+    private func note(_ segment: SegmentID, _ record: SegmentRecord) {
         if case .batch(let header, _) = record { currentEnds[segment, default: .zero].raise(to: header.end) }
     }
 

@@ -34,12 +34,12 @@ package struct JournalEntry: Sendable {
     static let payloadMax = 64 << 20
 
     package var segment: SegmentID
-    package var record: Durable
+    package var record: SegmentRecord
     package var payload: ByteBuffer?
     /// Other nodes with the same record, each of which gets its own entry on disk. Empty in entries that were read.
     package private(set) var twins: [NodeID] = []
 
-    package init(segment: SegmentID, record: Durable, payload: ByteBuffer? = nil) {
+    package init(segment: SegmentID, record: SegmentRecord, payload: ByteBuffer? = nil) {
         self.segment = segment
         self.record = record
         self.payload = payload
@@ -71,7 +71,7 @@ package struct JournalEntry: Sendable {
     }
 
     /// Adds another node's segment as a twin. Returns false if its group or record differs.
-    package mutating func add(_ other: SegmentID, _ record: Durable) -> Bool {
+    package mutating func add(_ other: SegmentID, _ record: SegmentRecord) -> Bool {
         guard segment.volume == other.volume, segment.group == other.group, self.record == record else { return false }
         if twins.isEmpty { twins.reserveCapacity(Membership.copies - 1) }
         twins.append(other.node)
@@ -135,7 +135,7 @@ package struct JournalEntry: Sendable {
         let next = end.roundedUp(toMultipleOf: alignment)
         var body = front
         body.moveReaderIndex(forwardBy: frontBytes)
-        guard let record = Durable(kind: kind, readingFrom: &body) else { return .unknown(kind: kind) }
+        guard let record = SegmentRecord(kind: kind, readingFrom: &body) else { return .unknown(kind: kind) }
         guard case .batch(let header, _) = record else {
             return .entry(JournalEntry(segment: segment, record: record), append: append, next: next)
         }

@@ -178,7 +178,7 @@ private struct IdleParts {
     mutating func note(_ segment: HostedSegment) {
         for header in segment.machine.retained {
             if let payload = segment.tail.payload(header) {
-                let record = Durable.batch(header, vdl: segment.machine.knownVDL)
+                let record = SegmentRecord.batch(header, vdl: segment.machine.knownVDL)
                 entries[segment.id, default: []].append(
                     JournalEntry(segment: segment.id, record: record, payload: payload))
             } else {

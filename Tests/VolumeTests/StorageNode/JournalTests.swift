@@ -136,7 +136,7 @@ import VolumeModel
             #expect(journal.fits([entry]))
             #expect(!journal.fits(Array(repeating: entry, count: Self.fileBytes / (4000 * 20))))
             try journal.append([entry])
-            var found: [Durable] = []
+            var found: [SegmentRecord] = []
             _ = try Journal(directory: directory, fileBytes: Self.fileBytes).replay { found.append($0.record) }
             #expect(found == [.tenure(tenure), .tenure(tenure)])
         }
@@ -146,11 +146,11 @@ import VolumeModel
     @Test(arguments: [1, 2])
     func `a promise outlives the loss of a block`(block: Int) throws {
         try Self.withDirectory { directory in
-            let promise = Durable.epoch(VolumeEpoch(7), claimant: 1)
+            let promise = SegmentRecord.epoch(VolumeEpoch(7), claimant: 1)
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [JournalEntry(segment: Self.segment, record: promise)])
             try Self.erase(block: block, in: directory)
-            var found: [Durable] = []
+            var found: [SegmentRecord] = []
             _ = try Journal(directory: directory, fileBytes: Self.fileBytes).replay { found.append($0.record) }
             #expect(found == [promise])
         }

@@ -162,7 +162,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
             Lineage(owner: 2, generations: [2: 5, 1: 6]),
             "0200000000000000020000000100000000000000060000000000000002000000000000000500000000000000")
         for (record, bytes) in [
-            (Durable.tenure(tenure), "04" + tenureBytes), (Durable.floor(floor), "05" + floorBytes),
+            (SegmentRecord.tenure(tenure), "04" + tenureBytes), (SegmentRecord.floor(floor), "05" + floorBytes),
         ] {
             let written = encoded { buffer in
                 buffer.writeLittle(record.kind)
