@@ -20,7 +20,7 @@ package struct IAMService: HandlerService {
 
     static let handlers = joined(
         identityHandlers, userHandlers, groupHandlers, roleHandlers, policyHandlers, managedPolicyHandlers,
-        simulationHandlers, absentHandlers)
+        simulationHandlers, unsupportedHandlers)
 
     package init(callers: Callers) { self.callers = callers }
 

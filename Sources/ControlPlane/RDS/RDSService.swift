@@ -22,7 +22,8 @@ package struct RDSService: HandlerService {
     static let handlers = joined(
         clusterHandlers, clusterLifecycleHandlers, snapshotHandlers, restoreHandlers, instanceHandlers,
         endpointHandlers, certificateHandlers, parameterHandlers, subnetHandlers, tagHandlers, eventHandlers,
-        offerHandlers, absentHandlers, proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers, httpEndpointHandlers,
+        offerHandlers, unsupportedHandlers, proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers,
+        httpEndpointHandlers,
         backtrackHandlers, globalClusterHandlers, activityHandlers, logFileHandlers)
 
     package init(

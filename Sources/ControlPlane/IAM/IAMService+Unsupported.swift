@@ -4,7 +4,7 @@ internal import AWSProtocol
 
 /// Stubs for unsupported features that clients query before deleting an identity, and account-level queries.
 extension IAMService {
-    static let absentHandlers: [String: Handler] = [
+    static let unsupportedHandlers: [String: Handler] = [
         "ListAccountAliases": none("AccountAliases"),
         "ListInstanceProfiles": none("InstanceProfiles"),
         "ListInstanceProfilesForRole": none("InstanceProfiles", of: .role),

@@ -13,7 +13,7 @@ extension RDSService {
         let list: String
     }
 
-    private static let absent = [
+    private static let emptyListings = [
         Listing(
             operation: "DescribePendingMaintenanceActions", identifier: nil, fault: nil,
             list: "PendingMaintenanceActions"),
@@ -22,8 +22,8 @@ extension RDSService {
             fault: "BlueGreenDeploymentNotFoundFault", list: "BlueGreenDeployments"),
     ]
 
-    static let absentHandlers = Dictionary(
-        uniqueKeysWithValues: absent.map { listing in
+    static let unsupportedHandlers = Dictionary(
+        uniqueKeysWithValues: emptyListings.map { listing in
             let handler: Handler = { service, input in
                 if let identifier = listing.identifier, let fault = listing.fault, let name = input.string(identifier),
                     !name.isEmpty
