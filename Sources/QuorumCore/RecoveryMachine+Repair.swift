@@ -146,7 +146,7 @@ extension RecoveryMachine {
         let start = max(end.vdl, end.truncations.last?.bound ?? .zero)
         // Before the first writer there is nothing to jump over.
         if end.truncations.isEmpty, seen == .zero, end.vdl == .zero { return .zero }
-        return max(start.advanced(by: lal), seen)
+        return max(start.advanced(by: allocationLimit), seen)
     }
 
     mutating func install(_ place: Int, into actions: inout [RecoveryAction]) {

@@ -52,7 +52,7 @@ public struct RecoveryMachine: Sendable {
     /// ``CreationPermits``.
     public internal(set) var epoch: VolumeEpoch
     public let claimant: UInt64
-    public let lal: Int
+    public let allocationLimit: Int
     public let rules: SafetyRules
 
     var phase = Phase.claiming
@@ -93,15 +93,16 @@ public struct RecoveryMachine: Sendable {
 
     /// - Parameters:
     ///   - claimant: a fresh random number
-    ///   - lal: the log allocation limit, at least that of every writer before
+    ///   - allocationLimit: the LSN allocation limit, at least that of every writer before
     ///   - nodes: where to look for group 0, which names the other groups. Nodes that do not have it have no influence.
     public init(
-        volume: VolumeID, epoch: VolumeEpoch, claimant: UInt64, lal: Int, nodes: [NodeID], rules: SafetyRules = .all
+        volume: VolumeID, epoch: VolumeEpoch, claimant: UInt64, allocationLimit: Int, nodes: [NodeID],
+        rules: SafetyRules = .all
     ) {
         self.volume = volume
         self.epoch = epoch
         self.claimant = claimant
-        self.lal = lal
+        self.allocationLimit = allocationLimit
         self.nodes = nodes
         self.rules = rules
         groups = [RecoveringGroup(group: .namespace)]

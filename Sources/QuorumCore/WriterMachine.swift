@@ -43,8 +43,8 @@ public struct WriterMachine: Sendable {
     public let volume: VolumeID
     public let epoch: VolumeEpoch
     public let rules: SafetyRules
-    /// How far beyond the VDL an LSN may be assigned (the log allocation limit), bytes.
-    public let lal: Int
+    /// How far beyond the VDL an LSN may be assigned (the LSN allocation limit), bytes.
+    public let allocationLimit: Int
     let start: LSN
     /// The end of the last batch assigned, and of the last one that is durable.
     public private(set) var end: LSN
@@ -62,12 +62,12 @@ public struct WriterMachine: Sendable {
     /// By revision of group 0's tenure.
     var permits = CreationPermits<UInt32>()
 
-    /// - Parameter lal: at most the limit that the recovery used
-    public init(_ recovered: RecoveredVolume, lal: Int, rules: SafetyRules = .all) {
+    /// - Parameter allocationLimit: at most the limit that the recovery used
+    public init(_ recovered: RecoveredVolume, allocationLimit: Int, rules: SafetyRules = .all) {
         volume = recovered.volume
         epoch = recovered.epoch
         self.rules = rules
-        self.lal = lal
+        self.allocationLimit = allocationLimit
         start = recovered.start
         end = recovered.start
         vdl = recovered.vdl
@@ -84,7 +84,7 @@ public struct WriterMachine: Sendable {
 
     /// Whether the log may grow by `bytes` now; if not, wait for the VDL.
     public func canAppend(bytes: Int) -> Bool {
-        !isFenced && end.advanced(by: bytes) <= max(vdl, start).advanced(by: lal)
+        !isFenced && end.advanced(by: bytes) <= max(vdl, start).advanced(by: allocationLimit)
     }
 
     /// Gives the next batch its place.

@@ -23,7 +23,7 @@ extension Simulation {
         driver.epoch = epoch
         totals.attempts += 1
         var recovery = RecoveryMachine(
-            volume: Self.volume, epoch: epoch, claimant: random.next(), lal: Self.lal,
+            volume: Self.volume, epoch: epoch, claimant: random.next(), allocationLimit: Self.allocationLimit,
             nodes: nodes.map(\.id), rules: options.rules)
         let actions = recovery.start()
         driver.recovery = recovery
@@ -84,7 +84,7 @@ extension Simulation {
         oracle.began(volume.epoch, at: volume.vdl)
         driver.recovery = nil
         (driver.firstStart, driver.firstPast) = (volume.start, volume.vdl)
-        driver.writer = WriterMachine(volume, lal: Self.lal, rules: options.rules)
+        driver.writer = WriterMachine(volume, allocationLimit: Self.allocationLimit, rules: options.rules)
         if wanted == driver.id { knownEpoch = max(knownEpoch, volume.epoch) }
     }
 

@@ -20,7 +20,7 @@ internal import VolumeModel
 package final class Simulation {
     static let groupsMax = 3
     static let volume = VolumeID(7)
-    static let lal = 6000
+    static let allocationLimit = 6000
 
     let seed: UInt64
     let options: SimulationOptions

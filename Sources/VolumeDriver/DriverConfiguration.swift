@@ -43,7 +43,7 @@ package struct DriverConfiguration: Sendable {
     package var nodes: [NodeID] = []
     /// Log area of the ring, bytes, a power of two.
     package var ringBytes = 16 << 20
-    /// Log allocation limit: how far the writer may run ahead of the VDL, bytes.
+    /// LSN allocation limit: how far the writer may run ahead of the VDL, bytes.
     package var allocationLimit = 64 << 20
     /// How long a mount waits for enough nodes to answer.
     package var surveyPatience: Duration = .seconds(15)

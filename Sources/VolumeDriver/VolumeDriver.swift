@@ -76,10 +76,10 @@ package final class VolumeDriver: Sendable {
         var isCacheOverrun: Bool { counters.intake > min(intakeMax.disk, intakeMax.sweep) }
 
         /// Becomes the volume's writer where a recovery has left off.
-        mutating func beginTenure(_ recovered: RecoveredVolume, lal: Int) {
+        mutating func beginTenure(_ recovered: RecoveredVolume, allocationLimit: Int) {
             vdl = recovered.vdl
             epoch = recovered.epoch
-            writer = WriterMachine(recovered, lal: lal)
+            writer = WriterMachine(recovered, allocationLimit: allocationLimit)
         }
     }
 

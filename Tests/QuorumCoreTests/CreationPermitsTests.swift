@@ -18,7 +18,7 @@ extension [WriterAction] {
     /// A writer that has heard that `absent` has no segment.
     private func writerOfGroup(of count: Int) throws -> WriterMachine {
         var fleet = Fleet(members: sixNodes.suffix(count))
-        var writer = WriterMachine(try #require(fleet.takeOver(epoch: 1).volume), lal: 100)
+        var writer = WriterMachine(try #require(fleet.takeOver(epoch: 1).volume), allocationLimit: 100)
         _ = writer.install(0, sixNodes.suffix(count))
         #expect(writer.fill(vacancies).invited == [])
         #expect(writer.refused(group: .namespace, node: absent, .noSegment).invited == [])
@@ -58,7 +58,7 @@ extension [WriterAction] {
     func `a takeover creates a segment only after new promises, and on the same connection`(isBroken: Bool) {
         var fleet = Fleet(members: sixNodes.suffix(4))
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, nodes: sixNodes)
+            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, allocationLimit: 100, nodes: sixNodes)
         func claim(_ nodes: some Sequence<NodeID>) {
             for node in nodes {
                 for reply in fleet.tell(node, .claim(machine.epoch, claimant: 7)) {

@@ -78,7 +78,7 @@ struct Fleet {
         until stop: (RecoveryAction) -> Bool = { _ in false }
     ) -> (volume: RecoveredVolume?, log: [RecoveryAction]) {
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(epoch), claimant: claimant, lal: 100,
+            volume: VolumeID(1), epoch: VolumeEpoch(epoch), claimant: claimant, allocationLimit: 100,
             nodes: sixNodes, rules: rules)
         var queue = machine.start()
         var log: [RecoveryAction] = []

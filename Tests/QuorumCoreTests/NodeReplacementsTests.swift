@@ -67,7 +67,7 @@ import VolumeModel
         var machine: WriterMachine? = WriterMachine(
             RecoveredVolume(
                 volume: VolumeID(1), epoch: VolumeEpoch(3), vdl: LSN(10), start: LSN(100),
-                groups: [.init(group: .namespace, tenure: tenure, end: LSN(10))]), lal: 100)
+                groups: [.init(group: .namespace, tenure: tenure, end: LSN(10))]), allocationLimit: 100)
         machine?.acknowledge(0, 10, sixNodes)
         var requests = NodeReplacements()
         _ = requests.replace([spareNode], by: sixNodes[0], in: &machine)

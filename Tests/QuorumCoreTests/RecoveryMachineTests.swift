@@ -10,7 +10,7 @@ import VolumeModel
     private func begun() throws -> (fleet: Fleet, writer: WriterMachine) {
         var fleet = Fleet()
         let volume = try #require(fleet.takeOver(epoch: 1).volume)
-        return (fleet, WriterMachine(volume, lal: 100))
+        return (fleet, WriterMachine(volume, allocationLimit: 100))
     }
 
     @Test func `the first writer of a volume starts at zero`() throws {
@@ -68,7 +68,7 @@ import VolumeModel
         let volume = try #require(fleet.takeOver(epoch: 2).volume)
         #expect(volume.vdl == LSN(10))
         #expect(fleet[sixNodes[0]].retained.map(\.end) == [LSN(10)])
-        var second = WriterMachine(volume, lal: 100)
+        var second = WriterMachine(volume, allocationLimit: 100)
         fleet.write(140, by: &second, reaching: sixNodes)
         #expect(second.vdl == LSN(140))
         let third = try #require(fleet.takeOver(epoch: 3).volume)
@@ -230,7 +230,7 @@ import VolumeModel
 
     @Test func `a report of a membership without nodes is no quorum`() {
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100, nodes: sixNodes)
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, allocationLimit: 100, nodes: sixNodes)
         _ = machine.start()
         let report = SegmentReport(
             promised: VolumeEpoch(2), claimant: 7,
@@ -256,7 +256,7 @@ import VolumeModel
                     tail: Floor(), headers: holds, lost: lost))
         }
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100, nodes: sixNodes)
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, allocationLimit: 100, nodes: sixNodes)
         _ = machine.start()
         for node in sixNodes[2...3] { _ = machine.replied(group: .namespace, node: node, report(lost: [part])) }
         for node in [spareNode, sixNodes[4]] { _ = machine.replied(group: .namespace, node: node, report()) }
@@ -348,7 +348,7 @@ import VolumeModel
                     tail: Floor(), headers: []))
         }
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(4), claimant: 7, lal: 100, nodes: placements[0].nodes)
+            volume: VolumeID(1), epoch: VolumeEpoch(4), claimant: 7, allocationLimit: 100, nodes: placements[0].nodes)
         #expect(machine.start().count == 6)
         for node in sixNodes[1...3] {
             #expect(machine.replied(group: .namespace, node: node, report(1, groups: 1)) == [])
@@ -369,7 +369,7 @@ import VolumeModel
         let map = (0..<13_107).map { GroupPlacement(group: GroupID(UInt32($0)), nodes: sixNodes) }
         let membership = Membership(epoch: MembershipEpoch(1), sets: [sixNodes])
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, nodes: map[0].nodes)
+            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, allocationLimit: 100, nodes: map[0].nodes)
         var actions = machine.start()
         var (next, taken): (Int, RecoveredVolume?) = (0, nil)
         while next < actions.count {
@@ -403,7 +403,7 @@ import VolumeModel
                     complete: .zero, tail: Floor(), headers: []))
         }
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, lal: 100, nodes: map[0].nodes)
+            volume: VolumeID(1), epoch: VolumeEpoch(1), claimant: 7, allocationLimit: 100, nodes: map[0].nodes)
         _ = machine.start()
         for node in sixNodes.prefix(4) { _ = machine.replied(group: .namespace, node: node, report(sixNodes)) }
         _ = machine.replied(group: .namespace, node: sixNodes[4], report(next, revision: 2))
@@ -416,7 +416,8 @@ import VolumeModel
     @Test func `the nodes that are asked first do not define the membership`() throws {
         var (fleet, _) = try begun()
         var machine = RecoveryMachine(
-            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100, nodes: [sixNodes[0], spareNode])
+            volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, allocationLimit: 100,
+            nodes: [sixNodes[0], spareNode])
         #expect(machine.start().count == 2)
         #expect(machine.replied(group: .namespace, node: spareNode, .refused(.noSegment)) == [])
         let answers = fleet.tell(sixNodes[0], .claim(VolumeEpoch(2), claimant: 7))

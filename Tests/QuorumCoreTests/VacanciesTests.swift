@@ -12,7 +12,7 @@ import VolumeModel
     /// A fleet and its writer, with one batch on every member.
     private func begun(members count: Int) throws -> (fleet: Fleet, writer: WriterMachine) {
         var fleet = Fleet(members: sixNodes.suffix(count))
-        var writer = WriterMachine(try #require(fleet.takeOver(epoch: 1).volume), lal: 100)
+        var writer = WriterMachine(try #require(fleet.takeOver(epoch: 1).volume), allocationLimit: 100)
         fleet.write(10, by: &writer, reaching: sixNodes.suffix(count))
         return (fleet, writer)
     }

@@ -9,7 +9,8 @@ let sixNodes = ["a1", "a2", "b1", "b2", "c1", "c2"].compactMap { NodeID($0) }
 let spareNode = NodeID(zone: 97, number: 3)
 
 func writer(
-    epoch: UInt32 = 2, vdl: UInt64 = 0, start: UInt64 = 0, groups: Int = 1, lal: Int = 100, rules: SafetyRules = .all
+    epoch: UInt32 = 2, vdl: UInt64 = 0, start: UInt64 = 0, groups: Int = 1, allocationLimit: Int = 100,
+    rules: SafetyRules = .all
 )
     -> WriterMachine
 {
@@ -25,7 +26,7 @@ func writer(
                         truncations: [truncation], membership: Membership(epoch: MembershipEpoch(1), sets: [sixNodes]),
                         groups: placement.group == .namespace ? placements : []),
                     end: LSN(vdl))
-            }), lal: lal, rules: rules)
+            }), allocationLimit: allocationLimit, rules: rules)
 }
 
 extension WriterMachine {
@@ -106,7 +107,7 @@ extension WriterMachine {
     }
 
     @Test func `LSNs run ahead of the VDL by the allocation limit at most`() {
-        var machine = writer(vdl: 5, start: 1000, lal: 100)
+        var machine = writer(vdl: 5, start: 1000, allocationLimit: 100)
         #expect(machine.canAppend(bytes: 100) && !machine.canAppend(bytes: 101))
         machine.append(1090, 0)
         #expect(!machine.canAppend(bytes: 11))
@@ -380,7 +381,7 @@ extension WriterMachine {
         var machine = WriterMachine(
             RecoveredVolume(
                 volume: VolumeID(1), epoch: VolumeEpoch(3), vdl: LSN(10), start: LSN(100),
-                groups: [.init(group: .namespace, tenure: tenure, end: LSN(10))]), lal: 100)
+                groups: [.init(group: .namespace, tenure: tenure, end: LSN(10))]), allocationLimit: 100)
         machine.acknowledge(0, 10, sixNodes)
         #expect(
             machine.tick() == [.install(.namespace, spareNode, tenure)],

@@ -41,7 +41,7 @@ extension VolumeDriver {
             try checkIsWanted()
             var machine = RecoveryMachine(
                 volume: configuration.volume, epoch: epoch, claimant: UInt64.random(in: 1...UInt64.max),
-                lal: configuration.allocationLimit, nodes: transport.nodes)
+                allocationLimit: configuration.allocationLimit, nodes: transport.nodes)
             var payloads: [BatchHeader: ByteBuffer] = [:]
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
