@@ -76,7 +76,7 @@ package final class VolumeDriver: Sendable {
         var isCacheOverrun: Bool { counters.intake > min(intakeMax.disk, intakeMax.sweep) }
 
         /// Becomes the volume's writer where a recovery has left off.
-        mutating func beginTenure(_ recovered: RecoveredVolume, allocationLimit: Int) {
+        mutating func becomeWriter(_ recovered: RecoveredVolume, allocationLimit: Int) {
             vdl = recovered.vdl
             epoch = recovered.epoch
             writer = WriterMachine(recovered, allocationLimit: allocationLimit)

@@ -52,7 +52,7 @@ extension VolumeDriver {
         let namespace = try readNamespace(at: recovered.vdl, required: required, recovered: recovered)
         core.withLock { core in
             core.requiredSCLs = required
-            core.beginTenure(recovered, allocationLimit: configuration.allocationLimit)
+            core.becomeWriter(recovered, allocationLimit: configuration.allocationLimit)
             let filling = recovered.groups.last?.group ?? .namespace
             core.builder = BatchBuilder(
                 epoch: recovered.epoch, position: recovered.start, namespace: namespace,

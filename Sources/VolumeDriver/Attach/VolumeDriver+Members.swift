@@ -19,7 +19,7 @@ extension VolumeDriver {
         do {
             let recovered = try recover(while: goesOn) { _ in }
             core.withLock { core in
-                core.beginTenure(recovered, allocationLimit: configuration.allocationLimit)
+                core.becomeWriter(recovered, allocationLimit: configuration.allocationLimit)
                 core.phase = .attached
             }
         } catch {
