@@ -33,70 +33,90 @@ extension VolumeDriver {
         let held = core.withLock { $0.epoch }
         var epoch = held.next
         var lastProgress = bx_monotonic_ns()
-        func checkIsWanted() throws {
-            if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
-            guard goesOn() else { throw DriverError("the recovery was abandoned") }
-        }
         while true {
-            try checkIsWanted()
+            try throwIfFailedOrAbandoned(goesOn)
             var machine = RecoveryMachine(
                 volume: configuration.volume, epoch: epoch, claimant: UInt64.random(in: 1...UInt64.max),
                 allocationLimit: configuration.allocationLimit, nodes: transport.nodes)
-            var payloads: [BatchHeader: ByteBuffer] = [:]
-            var pending = machine.start()
-            var lastTick = bx_monotonic_ns()
-            claiming: while true {
-                core.withLock { [obstacle = machine.obstacle] in $0.obstacle = obstacle }
-                transport.send(pending.compactMap { command($0, of: machine.epoch, payloads) })
-                for action in pending {
-                    switch action {
-                    case .send, .create, .pull, .push: break
-                    case .release(_, let header): payloads[header] = nil
-                    case .blocked: progress(note(machine.awaited))
-                    case .ready(let recovered): return recovered
-                    case .lost where held != .none:
-                        core.withLock { $0.isOutbid = true }
-                        throw DriverError("another writer has taken the volume")
-                    case .lost(let higher):
-                        guard higher.value < .max / 2 else {
-                            throw DriverError("a storage node has promised the impossible epoch \(higher)")
-                        }
-                        epoch = max(higher, machine.epoch).next
-                        break claiming
-                    }
+            let outcome = try runClaim(&machine, lastProgress: &lastProgress, while: goesOn, progress: progress)
+            switch outcome {
+            case .ready(let recovered): return recovered
+            case .lost where held != .none:
+                core.withLock { $0.isOutbid = true }
+                throw DriverError("another writer has taken the volume")
+            case .lost(let higher):
+                guard higher.value < .max / 2 else {
+                    throw DriverError("a storage node has promised the impossible epoch \(higher)")
                 }
-                pending = []
-                for answer in takeReplies(milliseconds: 50) {
-                    // Nodes that are still replying have a backlog, and retries would only add to it.
-                    lastTick = bx_monotonic_ns()
-                    if case .batch(let header) = answer.reply, let payload = answer.payload {
-                        payloads[header] = payload
-                        pending += machine.pulled(group: answer.id.group, header)
-                    } else {
-                        pending += machine.replied(group: answer.id.group, node: answer.id.node, answer.reply)
-                    }
-                }
-                let now = bx_monotonic_ns()
-                if now - lastProgress > 3_000_000_000 {
-                    lastProgress = now
-                    progress(note(machine.awaited))
-                }
-                try checkIsWanted()
-                // Last, so that nothing blocks between the check of a permit and its use.
-                if now - lastTick > 100_000_000 {
-                    lastTick = now
-                    note(machine.awaited)
-                    for node in core.withLock({ exchange(&$0.disconnected, with: []) }) { machine.disconnected(node) }
-                    pending += machine.fill(core.withLock { $0.replacements }.vacancies(among: transport.nodes))
-                    pending += machine.tick()
-                }
+                epoch = max(higher, machine.epoch).next
             }
         }
     }
 
+    /// The actions that end a `RecoveryMachine`.
+    private enum ClaimOutcome {
+        case ready(RecoveredVolume)
+        case lost(VolumeEpoch)
+    }
+
+    /// Starts the machine and runs it until it has recovered the volume or lost to a competing claim.
+    ///
+    /// - Parameter lastProgress: when the last periodic call of `progress` was, in monotonic nanoseconds
+    private func runClaim(
+        _ machine: inout RecoveryMachine, lastProgress: inout Int64, while goesOn: () -> Bool,
+        progress: (String) -> Void
+    ) throws -> ClaimOutcome {
+        var payloads: [BatchHeader: ByteBuffer] = [:]
+        var pending = machine.start()
+        var lastTick = bx_monotonic_ns()
+        while true {
+            core.withLock { [obstacle = machine.obstacle] in $0.obstacle = obstacle }
+            transport.send(pending.compactMap { command($0, of: machine.epoch, payloads) })
+            for action in pending {
+                switch action {
+                case .send, .create, .pull, .push: break
+                case .release(_, let header): payloads[header] = nil
+                case .blocked: progress(updateTakeoverStatus(awaiting: machine.awaited))
+                case .ready(let recovered): return .ready(recovered)
+                case .lost(let higher): return .lost(higher)
+                }
+            }
+            pending = []
+            for answer in takeReplies(milliseconds: 50) {
+                // Nodes that are still replying have a backlog, and retries would only add to it.
+                lastTick = bx_monotonic_ns()
+                if case .batch(let header) = answer.reply, let payload = answer.payload {
+                    payloads[header] = payload
+                    pending += machine.pulled(group: answer.id.group, header)
+                } else {
+                    pending += machine.replied(group: answer.id.group, node: answer.id.node, answer.reply)
+                }
+            }
+            let now = bx_monotonic_ns()
+            if now - lastProgress > 3_000_000_000 {
+                lastProgress = now
+                progress(updateTakeoverStatus(awaiting: machine.awaited))
+            }
+            try throwIfFailedOrAbandoned(goesOn)
+            // Last, so that nothing blocks between the check of a permit and its use.
+            if now - lastTick > 100_000_000 {
+                lastTick = now
+                updateTakeoverStatus(awaiting: machine.awaited)
+                for node in core.withLock({ exchange(&$0.disconnected, with: []) }) { machine.disconnected(node) }
+                pending += machine.fill(core.withLock { $0.replacements }.vacancies(among: transport.nodes))
+                pending += machine.tick()
+            }
+        }
+    }
+
+    private func throwIfFailedOrAbandoned(_ goesOn: () -> Bool) throws {
+        if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
+        guard goesOn() else { throw DriverError("the recovery was abandoned") }
+    }
+
     /// Tells the status which nodes a takeover waits for, and returns its text.
     @discardableResult
-    private func note(_ awaited: [NodeID]) -> String {
+    private func updateTakeoverStatus(awaiting awaited: [NodeID]) -> String {
         core.withLock { core in
             core.awaited = awaited
             return core.takeoverProgress
