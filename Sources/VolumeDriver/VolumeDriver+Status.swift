@@ -9,6 +9,9 @@ internal import VolumeModel
 
 /// What the driver reports about itself, including why commits wait.
 extension VolumeDriver {
+    /// How long the pump may be in the transport before the status blames the disks.
+    private static let diskStallNanoseconds: Int64 = 2_000_000_000
+
     /// - Parameter isBrief: without the protection groups' members, of which a large volume has very many
     package func status(isBrief: Bool = false) -> DriverStatus {
         core.withLock { core in
@@ -39,15 +42,19 @@ extension VolumeDriver {
 
     /// There may be no commit at all, so this reports only a stall that is long enough to lead to a failover.
     private func diskStall(now: Int64) -> String? {
-        inTransportSince.load(ordering: .relaxed) < now - 2_000_000_000 ? "commits wait for the nodes' disks" : nil
+        inTransportSince.load(ordering: .relaxed) < now - Self.diskStallNanoseconds
+            ? "commits wait for the nodes' disks" : nil
     }
 }
 
 extension VolumeDriver.Core {
+    /// How long a batch may lack its write quorum before the status names the nodes.
+    private static let quorumStallNanoseconds: Int64 = 300_000_000
+
     /// Names the nodes that keep the oldest batch from its write quorum.
     fileprivate func quorumStall(now: Int64) -> String? {
         // Fewer than four copies right after sending is normal; say so only if it lasts.
-        guard let batch = inFlight.first, let writer, now - batch.sent > 300_000_000 else { return nil }
+        guard let batch = inFlight.first, let writer, now - batch.sent > Self.quorumStallNanoseconds else { return nil }
         let behind = Set(
             batch.parts.flatMap { part in
                 (writer.membership(of: part.header.group)?.nodes ?? []).filter { node in

@@ -15,6 +15,9 @@ package import VolumeModel
 
 /// Attaching a volume as its writer or as a mount.
 extension VolumeDriver {
+    /// How long a survey waits for the nodes to learn that the requested LSN is durable.
+    private static let durableLSNWaitNanoseconds: Int64 = 3_000_000_000
+
     /// Attaches the volume as the configuration says. Blocks.
     ///
     /// - Parameters:
@@ -135,7 +138,7 @@ extension VolumeDriver {
             let elapsed = bx_monotonic_ns() - started
             if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
             if missing <= 0 {
-                if vdl >= lsn ?? .zero || elapsed > 3_000_000_000 { return (vdl, end) }
+                if vdl >= lsn ?? .zero || elapsed > Self.durableLSNWaitNanoseconds { return (vdl, end) }
             } else if Duration.nanoseconds(elapsed) > configuration.surveyPatience {
                 throw DriverError("too few nodes with a copy answer; a mount needs \(missing) more")
             }

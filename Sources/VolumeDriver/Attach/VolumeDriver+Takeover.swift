@@ -11,6 +11,11 @@ internal import VolumeModel
 
 /// Drives a `RecoveryMachine` over the transport.
 extension VolumeDriver {
+    /// How often a long takeover reports what it waits for.
+    private static let progressIntervalNanoseconds: Int64 = 3_000_000_000
+    /// How long the nodes may be silent before the machine is ticked, which resends its messages.
+    private static let recoveryTickNanoseconds: Int64 = 100_000_000
+
     func takeReplies(milliseconds: Int32) -> [SegmentAnswer] {
         let seen = changes.value
         func take() -> [SegmentAnswer] { core.withLock { exchange(&$0.replies, with: []) } }
@@ -93,13 +98,13 @@ extension VolumeDriver {
                 }
             }
             let now = bx_monotonic_ns()
-            if now - lastProgress > 3_000_000_000 {
+            if now - lastProgress > Self.progressIntervalNanoseconds {
                 lastProgress = now
                 progress(updateTakeoverStatus(awaiting: machine.awaited))
             }
             try throwIfFailedOrAbandoned(goesOn)
             // Last, so that nothing blocks between the check of a permit and its use.
-            if now - lastTick > 100_000_000 {
+            if now - lastTick > Self.recoveryTickNanoseconds {
                 lastTick = now
                 updateTakeoverStatus(awaiting: machine.awaited)
                 for node in core.withLock({ exchange(&$0.disconnected, with: []) }) { machine.disconnected(node) }

@@ -74,7 +74,7 @@ extension VolumeDriver {
         let start = present.trailingZeroBitCount * blockBytes
         let end = (UInt16.bitWidth - present.leadingZeroBitCount) * blockBytes
         try copy.bytes[start..<end].withUnsafeMutableBytes {
-            try read(file, offset: chunk + UInt64(start), into: $0, patience: 0)
+            try read(file, offset: chunk + UInt64(start), into: $0, retryNanoseconds: 0)
         }
         return copy
     }

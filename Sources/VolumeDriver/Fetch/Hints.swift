@@ -40,6 +40,9 @@ struct Hints {
 }
 
 extension VolumeDriver {
+    /// How long `endHints` waits for the fetches in flight.
+    private static let hintsWaitNanoseconds: Int64 = 250_000_000
+
     /// Fetches the oldest hinted chunk, unless half of the fetch threads do so already.
     ///
     /// An engine that recovers, or reads by a bitmap, announces its reads, and the shim does so for a scan. These
@@ -68,7 +71,7 @@ extension VolumeDriver {
     func endHints() {
         core.withLock { $0.hints = Hints() }
         // A successor may be waiting. An answer that a slow node sends after the deadline is dropped (`store`).
-        let deadline = bx_monotonic_ns() + 250_000_000
+        let deadline = bx_monotonic_ns() + Self.hintsWaitNanoseconds
         while core.withLock({ $0.hintsUnderWay > 0 }), bx_monotonic_ns() < deadline { usleep(1000) }
         // A write that has begun cannot be dropped.
         while core.withLock({ $0.storesUnderWay > 0 }) { usleep(1000) }

@@ -120,7 +120,7 @@ extension VolumeDriver {
         guard absent != 0, offset < end else { return 0 }
         let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(end - offset), alignment: 16)
         defer { buffer.deallocate() }
-        try read(file.id, offset: offset, into: buffer, patience: 0)
+        try read(file.id, offset: offset, into: buffer, retryNanoseconds: 0)
         try core.withLock { core throws(DriverError) in
             guard core.isServing(ring) else { throw DriverError("the engine's mount has ended") }
             core.storesUnderWay += 1

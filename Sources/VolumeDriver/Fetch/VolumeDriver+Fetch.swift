@@ -45,19 +45,19 @@ extension VolumeDriver {
     /// False once the driver has failed or stopped serving the ring.
     func isServing(_ ring: Ring) -> Bool { core.withLock { $0.isServing(ring) } }
 
-    /// How long to retry when no node answers, nanoseconds.
-    static let patience: Int64 = 30_000_000_000
+    /// How long to retry when no node answers.
+    static let fetchRetryNanoseconds: Int64 = 30_000_000_000
 
     /// Fills the buffer with a file's content as of the VDL. `offset` must be block-aligned.
     func read(
         _ file: FileID, offset: UInt64, into buffer: UnsafeMutableRawBufferPointer,
-        patience: Int64 = VolumeDriver.patience
+        retryNanoseconds: Int64 = VolumeDriver.fetchRetryNanoseconds
     ) throws {
         memset(buffer.baseAddress!, 0, buffer.count)
         guard let file = configuration.mode == .writer ? file : core.withLock({ $0.counterparts[file] }) else {
             throw DriverError("the volume does not have the file")
         }
-        let deadline = bx_monotonic_ns() + patience
+        let deadline = bx_monotonic_ns() + retryNanoseconds
         var at = offset
         let end = offset + UInt64(buffer.count)
         while at < end {
@@ -65,7 +65,7 @@ extension VolumeDriver {
             let until = min(end, (chunk + 1) * configuration.chunkBytes)
             let part = UnsafeMutableRawBufferPointer(rebasing: buffer[Int(at - offset)..<Int(until - offset)])
             let source = core.withLock { self.source(of: file, chunk: chunk, &$0) }
-            try fill(part, from: source, offset: at, patience: patience)
+            try fill(part, from: source, offset: at, retryNanoseconds: retryNanoseconds)
             // Only zeros remain if the file was removed, or truncated and regrown in another group. A reader may not
             // have replayed that: the writer's crash recovery repeats truncations.
             if source.isFromOldView, part.allSatisfy({ $0 == 0 }) {
@@ -106,7 +106,7 @@ extension VolumeDriver {
 
     /// Fills the buffer from the first node whose answer arrives intact.
     private func fill(
-        _ buffer: UnsafeMutableRawBufferPointer, from source: Source, offset: UInt64, patience: Int64
+        _ buffer: UnsafeMutableRawBufferPointer, from source: Source, offset: UInt64, retryNanoseconds: Int64
     ) throws {
         func call(_ node: NodeID) -> ServiceCall {
             .blocks(
@@ -115,7 +115,7 @@ extension VolumeDriver {
                 at: source.lsn, complete: source.complete)
         }
         let stripe = Int(UInt32(truncatingIfNeeded: source.file.value &+ offset / Self.stripeBytes))
-        let deadline = bx_monotonic_ns() + patience
+        let deadline = bx_monotonic_ns() + retryNanoseconds
         var failures: [String] = []
         repeat {
             let order = core.withLock {
