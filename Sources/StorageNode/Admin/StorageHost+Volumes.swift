@@ -22,7 +22,7 @@ extension StorageHost {
     ///
     /// - Throws: if the list exists but is unreadable; treating it as empty would let replay resurrect its volumes
     static func removedVolumes(in path: String) throws(StorageFailure) -> Set<VolumeID> {
-        guard let text = try readFresh(path, count: .max, patching: .never) else { return [] }
+        guard let text = try DeviceRead.fresh(path, count: .max, patching: .never) else { return [] }
         let lines = String(buffer: text).split(separator: "\n")
         return Set(lines.compactMap { VolumeID(text: String($0)) })
     }

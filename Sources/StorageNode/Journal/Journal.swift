@@ -80,10 +80,10 @@ package final class Journal {
 
     /// Whether a file has neither its header nor any entry. Either alone may be lost with a single block.
     private static func isBlank(_ file: Extent) throws(StorageFailure) -> Bool {
-        let start = try readFresh(file.path, count: headerBytes, patching: .all)
+        let start = try DeviceRead.fresh(file.path, count: headerBytes, patching: .all)
         guard start.flatMap({ version(in: $0, of: file) }) == nil else { return false }
         var report = ReplayReport()
-        _ = try scan(readFile(file.path), of: file, into: &report) { _ in }
+        _ = try scan(DeviceRead.syncAndSalvage(file.path), of: file, into: &report) { _ in }
         return report.entries == 0
     }
 
@@ -132,7 +132,7 @@ package final class Journal {
         older = []
         var report = ReplayReport()
         for file in try found {
-            let content = try readFile(file.path)
+            let content = try DeviceRead.syncAndSalvage(file.path)
             if let found = Self.version(in: content, of: file), found > Self.version {
                 throw Self.unsupported("journal format \(found)", in: file)
             }
@@ -161,7 +161,7 @@ package final class Journal {
     /// Bypasses the page cache, where a write may fail because a block nearby is unreadable.
     private func erase(_ entry: DamagedEntry) throws(StorageFailure) {
         let within = entry.offset % JournalFile.alignment
-        guard let bytes = try readPastPageCache(entry.path, at: entry.offset - within) else {
+        guard let bytes = try DeviceRead.blockPastPageCache(entry.path, at: entry.offset - within) else {
             throw StorageFailure("erase a torn entry", path: entry.path, errno: EIO)
         }
         var block = ByteBuffer(bytes: bytes)
@@ -174,7 +174,7 @@ package final class Journal {
     package static func scan(
         _ file: Extent, into report: inout ReplayReport, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
-        guard let content = try readFresh(file.path, count: file.bytes, patching: .few) else { return }
+        guard let content = try DeviceRead.fresh(file.path, count: file.bytes, patching: .few) else { return }
         _ = try scan(content, of: file, into: &report, body)
     }
 
@@ -452,7 +452,7 @@ package final class Journal {
     package static func read(
         _ extent: Extent, patching: Patching = .all, includesDamaged: Bool = false, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
-        guard let content = try readFresh(extent.path, count: extent.bytes, patching: patching) else { return }
+        guard let content = try DeviceRead.fresh(extent.path, count: extent.bytes, patching: patching) else { return }
         try walk(content, of: extent) { parsed, _ in
             switch parsed {
             case .entry(let entry, _, _): body(entry)

@@ -28,8 +28,8 @@ package struct JournalEnd: Sendable {
 
     /// Nil if the file is missing or damaged.
     func read() throws(StorageFailure) -> (sequence: UInt64, bytes: UInt64)? {
-        let content = try patiently(patching: .all) { patching throws(StorageFailure) in
-            try readFresh(path, count: JournalFile.alignment, patching: patching)
+        let content = try DeviceRead.retryingAfterPause(patching: .all) { patching throws(StorageFailure) in
+            try DeviceRead.fresh(path, count: JournalFile.alignment, patching: patching)
         }
         guard var block = content, block.readLittle() == Self.magic, let checksum: UInt32 = block.readLittle(),
             var body = block.readSlice(length: 16), checksum == body.checksum,

@@ -19,8 +19,8 @@ struct LineageFile: Equatable {
 
     /// Nil if the file is missing or damaged. The directory then starts a new lineage, of which no peer knows anything.
     static func read(from path: String, patching: Patching) throws(StorageFailure) -> LineageFile? {
-        let content = try patiently(patching: patching) { patching throws(StorageFailure) in
-            try readFresh(path, count: .max, patching: patching)
+        let content = try DeviceRead.retryingAfterPause(patching: patching) { patching throws(StorageFailure) in
+            try DeviceRead.fresh(path, count: .max, patching: patching)
         }
         guard var bytes = content, bytes.readLittle() == magic,
             let checksum: UInt32 = bytes.readLittle(), checksum == bytes.checksum,
