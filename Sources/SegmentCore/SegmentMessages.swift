@@ -31,6 +31,15 @@ public enum SegmentMessage: Hashable, Sendable {
     case summary(SegmentSummary)
     /// Gossip's answer when the history asked for is in the sender's layers only, which reach to `floor`.
     case tooOld(floor: LSN)
+
+    /// The part whose payload travels with the message.
+    @inlinable
+    public var part: BatchHeader? {
+        switch self {
+        case .append(let header, _, _), .push(let header, _), .repair(let header): header
+        case .claim, .install, .vdl, .pull, .summary, .tooOld: nil
+        }
+    }
 }
 
 /// What a segment tells its peers about itself.

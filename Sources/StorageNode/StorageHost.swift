@@ -419,13 +419,3 @@ extension Array {
         return all
     }
 }
-
-extension SegmentMessage {
-    /// The part whose payload travels with the message.
-    var part: BatchHeader? {
-        switch self {
-        case .append(let header, _, _), .push(let header, _), .repair(let header): header
-        default: nil
-        }
-    }
-}
