@@ -48,7 +48,7 @@ extension Supervisor {
 
     /// Passes on a recorded change that an error kept from a cluster's processes. That error was already reported.
     /// - Parameter retries: each attempt copies the metadata, and other work waits until those copies are complete
-    func retell(_ cluster: ClusterRecord, _ retries: inout RetrySchedule) {
+    func retell(_ cluster: ClusterRecord, _ retries: inout RetryPacer) {
         guard outdated.contains(cluster.id), !cluster.isPaused, (try? setup.writeRoles()) != nil,
             cluster.pendingFailover == nil, retries.takeTurn(cluster.id)
         else { return }

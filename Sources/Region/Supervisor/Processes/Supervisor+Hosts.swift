@@ -153,7 +153,7 @@ extension Supervisor {
     /// that were stopped or removed.
     func tidy(_ host: RemoteMachine) {
         var contact: Int?
-        var retries = RetrySchedule()
+        var retries = RetryPacer()
         var trouble: String?
         while !isEnding {
             let seen = host.news.value
@@ -182,7 +182,7 @@ extension Supervisor {
         }
     }
 
-    private func removeStrays(in report: HostReport, on host: RemoteMachine, _ retries: inout RetrySchedule) throws {
+    private func removeStrays(in report: HostReport, on host: RemoteMachine, _ retries: inout RetryPacer) throws {
         guard try !host.line.isAhead() else {
             // The start would have been refused. Engines could commit to a volume that their cluster has left.
             // But a confirmed host may have this run's changes, and an election would then erase either host's copy.

@@ -9,7 +9,7 @@ internal import VolumeModel
 /// Following a new volume until its writer has filled it.
 extension Supervisor {
     func watchCreation() {
-        var retries = RetrySchedule()
+        var retries = RetryPacer()
         var replaced: [String: ContinuousClock.Instant] = [:]
         while !isEnding {
             var isAwaited = false

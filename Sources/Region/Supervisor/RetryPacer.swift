@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Spaces out the attempts of a polling loop, with a `Backoff` for each thing that it retries.
-package struct RetrySchedule: Sendable {
+package struct RetryPacer: Sendable {
     private var plans: [String: (due: ContinuousClock.Instant, backoff: Backoff)] = [:]
 
     package init() {}
