@@ -36,7 +36,7 @@ extension StorageHost {
         case .log(let volume, let group, let node, let after, let limit):
             return try log(SegmentID(volume: volume, group: group, node: node), after: after, limit: limit)
         case .inventory(let volume):
-            return try HostInventory(nodes: status(ofNamespace: volume)).encoded
+            return try StorageInventory(nodes: status(ofNamespace: volume)).encoded
         case .lineage(let peer):
             return answerLineage(peer)
         case .pin(let volume, let node, let holder, let at, let seconds):

@@ -58,7 +58,7 @@ package struct NodeStatus: Sendable, Codable {
     /// Damage found by scrub or reads since the start, and repaired.
     package var damaged: Int
     package var repaired: Int
-    /// The free space for the node's journal or for its layers, whichever is less. Nil in a `HostInventory`.
+    /// The free space for the node's journal or for its layers, whichever is less. Nil in a `StorageInventory`.
     package var freeBytes: UInt64?
     /// True if the node is out because it was restored from an older copy, else nil.
     package var isRolledBack: Bool?
@@ -134,13 +134,13 @@ private struct SegmentGlance {
 }
 
 /// The status that a storage process reports over the wire.
-package struct HostInventory: Codable, Sendable {
+package struct StorageInventory: Codable, Sendable {
     package var nodes: [NodeStatus]
 
     init(nodes: [NodeStatus]) { self.nodes = nodes }
 
     package init(decoding buffer: ByteBuffer) throws {
-        self = try JSONDecoder().decode(HostInventory.self, from: Data(buffer.readableBytesView))
+        self = try JSONDecoder().decode(StorageInventory.self, from: Data(buffer.readableBytesView))
     }
 
     var encoded: ByteBuffer {

@@ -153,7 +153,7 @@ extension VolumeDriver {
     private func surveyOnce(enough: Int) -> (vdl: LSN, end: LSN, answers: Int, members: Int) {
         let nodes = transport.nodes
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus.Segment {
-            let status = try HostInventory(decoding: answer).nodes.first { $0.node == node && $0.state == .up }
+            let status = try StorageInventory(decoding: answer).nodes.first { $0.node == node && $0.state == .up }
             let segment = status?.segments.first {
                 $0.volume == configuration.volume.description && $0.group == GroupID.namespace.value
             }

@@ -61,7 +61,7 @@ package final class VolumeReader: Sendable {
     /// The status of each node that answers, and the nodes that do not.
     package func survey() -> (nodes: [NodeStatus], silent: [NodeID]) {
         func status(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus? {
-            try HostInventory(decoding: answer).nodes.first { $0.node == node }
+            try StorageInventory(decoding: answer).nodes.first { $0.node == node }
         }
         let found = transport.answers(fromAll: nodes, to: { _ in .inventory() }, read: status).good
             .compactMap { $0 }.sorted { $0.node < $1.node }
