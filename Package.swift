@@ -3,7 +3,7 @@
 
 import PackageDescription
 
-/// Settings shared by every Swift target: warnings are errors, and imports must be explicit.
+/// Settings shared by every Swift target except the tests: warnings are errors, and imports must be explicit.
 let house: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("MemberImportVisibility"),
