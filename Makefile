@@ -62,7 +62,7 @@ test: setup build-tests
 test-long: setup build
 	Tests/Integration/run --long
 	Tests/Integration/run mariadb --long
-	Tests/ControlPlane/run-api .
+	Tests/API/run-api .
 	BOREALIS_DIFFERENTIAL_SEEDS=1000 Tests/ProxyConformance/run-conformance .
 
 ## The engines' own test suites, downloaded from Debian, on a volume and through the proxy.
