@@ -14,6 +14,7 @@ import Testing
         "-- SET a = 1\nSELECT 1", "/* /* nested */ SET */ SELECT 1", "UPDATE t SET a = 1", "SELECT \"set\" FROM t",
         "SELECT nextval('s')", "SELECT pg_advisory_xact_lock(1)", "SET LOCAL a.b = 1", "SET TRANSACTION READ ONLY",
         "EXPLAIN SELECT 1", "VACUUM t", "NOTIFY a", "SELECT E'\\' SET'", "FETCH 10 FROM c",
+        "WITH a AS (SELECT 1) INSERT INTO temp.t SELECT * FROM a",
         "DECLARE c CURSOR FOR SELECT 1", "WITH a AS (INSERT INTO t VALUES (1)) MERGE INTO u USING v ON true",
         "SELECT temp FROM pg_settings FOR UPDATE", "SELECT \"",
     ])
@@ -48,6 +49,11 @@ import Testing
     ])
     func `statements that can affect later parsing are flagged`(text: String) {
         #expect(effects(text).first?.changesParsing == true)
+    }
+
+    @Test(arguments: ["SELECT 1 AS merge INTO TEMP t", "SELECT a.insert INTO pg_temp.t FROM a"])
+    func `a column named like a verb does not hide SELECT INTO`(text: String) {
+        #expect(effects(text).first?.needsAudit == true)
     }
 
     @Test(arguments: [

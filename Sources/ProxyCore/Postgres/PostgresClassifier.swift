@@ -150,14 +150,18 @@ public struct PostgresClassifier {
     /// Scans the rest of a statement and adds the effects of its keywords.
     private func body(_ scanner: inout PostgresScanner, _ start: StatementEffect) -> StatementEffect {
         var effect = start
+        var (depth, isSelect) = (0, false)
         while true {
             let previous = scanner.tokenStart..<scanner.index
+            if depth == 0, scanner.spells(previous, "select") { isSelect = true }
             let token = scanner.next()
             if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
+            if token == .symbol(UInt8(ascii: "(")) { depth += 1 }
+            if token == .symbol(UInt8(ascii: ")")) { depth -= 1 }
             note(token, scanner, &effect)
             guard scanner.spells(scanner.tokenStart..<scanner.index, "into") else { continue }
-            // SELECT INTO creates a table, which may be temporary in all the ways of CREATE TABLE.
-            if !scanner.spells(previous, "insert"), !scanner.spells(previous, "merge") {
+            // SELECT INTO creates a table, which may be temporary. Its last column may be called insert or merge.
+            if isSelect || !scanner.spells(previous, "insert") && !scanner.spells(previous, "merge") {
                 (effect.needsAudit, effect.changesSchema) = (true, true)
             }
         }
