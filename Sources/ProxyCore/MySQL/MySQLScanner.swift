@@ -202,13 +202,7 @@ public struct MySQLScanner: ScannedText {
 
     /// An identifier without its quotes.
     func exactName(_ range: Range<Int>) -> String {
-        let raw = string(range)
-        guard let quote = raw.utf8.first, quote == UInt8(ascii: "`") || quote == UInt8(ascii: "\"") else {
-            return raw
-        }
-        let mark = quote == UInt8(ascii: "`") ? "`" : "\""
-        return raw.dropFirst().dropLast().split(separator: mark + mark, omittingEmptySubsequences: false)
-            .joined(separator: mark)
+        "`\"".utf8.contains(byte(range.lowerBound)) ? undoubled(range) : string(range)
     }
 
     /// A user variable's name without `@` and quotes.

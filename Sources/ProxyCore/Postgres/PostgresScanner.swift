@@ -172,9 +172,6 @@ public struct PostgresScanner: ScannedText {
 
     /// An identifier as the server folds it: unquoted with ASCII in lower case, quoted without its quotes.
     public func name(_ range: Range<Int>) -> String {
-        let raw = string(range)
-        guard raw.hasPrefix("\"") else { return raw.lowercasedASCII }
-        return raw.dropFirst().dropLast().split(separator: "\"\"", omittingEmptySubsequences: false)
-            .joined(separator: "\"")
+        byte(range.lowerBound) == UInt8(ascii: "\"") ? undoubled(range) : string(range).lowercasedASCII
     }
 }

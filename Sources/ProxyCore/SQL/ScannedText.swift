@@ -113,6 +113,11 @@ extension ScannedText {
         String(decoding: UnsafeRawBufferPointer(rebasing: text[range]), as: UTF8.self).boundingMarks
     }
 
+    /// A quoted identifier without its quotes.
+    func undoubled(_ range: Range<Int>) -> String {
+        String(decoding: unquoted(range, backslashes: false), as: UTF8.self).boundingMarks
+    }
+
     @inline(__always)
     public func lowercasedFirst(_ at: Int) -> UInt8 { text[at] | 0x20 }
 }
