@@ -30,8 +30,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private var isRolledBack = false
     /// Whether the transaction has ended in a failed statement that may have committed it or rolled it back.
     private var isInDoubt = false
-    /// Whether the latest statement runs a procedure or a block.
-    private var isCalling = false
+    private var latestStatement = ""
 
     init(_ server: SQLServer, _ login: SQLLogin) throws {
         let stream = try ServerStream(to: server)
@@ -79,7 +78,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     func run(
         _ statement: String, _ values: [SQLParameter], bytesMax: Int, hasColumns: Bool
     ) throws -> SQLResult {
-        isCalling = Array(statement.utf8).withUnsafeBytes { MySQLClassifier().effects(of: $0) }.flags.contains(.calls)
+        latestStatement = statement
         try send(.prepare) { $0.writeString(statement) }
         let head = try receive()
         if values.isEmpty, Self.first(head) == 0xff, try MySQLServerError(reading: head).code == Self.cannotPrepare {
@@ -242,6 +241,11 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         // DDL commits before it waits for its lock, and a procedure's handler may roll back.
         if !isRolledBack, error.code == Self.lockTimeout || isCalling, try !isInTransaction() { isInDoubt = true }
         throw Self.failure(error)
+    }
+
+    /// Whether the latest statement runs a procedure or a block.
+    private var isCalling: Bool {
+        Array(latestStatement.utf8).withUnsafeBytes { MySQLClassifier().effects(of: $0) }.flags.contains(.calls)
     }
 
     /// Errors carry no status.
