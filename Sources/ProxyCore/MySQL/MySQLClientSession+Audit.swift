@@ -42,10 +42,9 @@ extension MySQLClientSession {
         if hasCalled {
             text += """
                  UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
-                WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0 \
-                UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
-                WHERE VARIABLE_NAME IN ('COM_PREPARE_SQL','COM_DEALLOC_SQL') \
-                HAVING SUM(IF(VARIABLE_NAME='COM_PREPARE_SQL',1,-1)*VARIABLE_VALUE)>0 \
+                HAVING SUM(IF(VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE',VARIABLE_VALUE,0))>0 \
+                OR SUM(IF(VARIABLE_NAME='COM_PREPARE_SQL',VARIABLE_VALUE,0))\
+                >SUM(IF(VARIABLE_NAME='COM_DEALLOC_SQL',VARIABLE_VALUE,0)) \
                 UNION ALL SELECT 't','','','','' FROM DUAL WHERE NOT (CURRENT_ROLE()<=>\
                 (SELECT MAX(ROLE_NAME) FROM information_schema.APPLICABLE_ROLES WHERE IS_DEFAULT='YES'))
                 """
