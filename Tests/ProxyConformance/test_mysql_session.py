@@ -632,10 +632,11 @@ def test_statements_after_a_routine_do_not_leak(maria):
     assert maria.no_pins()
 
 
-def test_a_variable_s_name_cannot_inject_sql_into_other_sessions(maria):
-    """U+0600 and the following backtick form one grapheme cluster."""
+@pytest.mark.parametrize("start", ["a", "\u0600"])
+def test_a_variable_s_name_cannot_inject_sql_into_other_sessions(maria, start):
+    """The ASCII name is replayed. U+0600, which forms one grapheme cluster with the backtick, pins."""
     with maria.connect() as c:
-        run(c, "SET @'\u0600`=1,@injected=1#' = 1")
+        run(c, f"SET @'{start}`=1,@injected=1#' = 1")
         assert seen_by_others(maria, "SELECT @injected") == {None}
 
 
