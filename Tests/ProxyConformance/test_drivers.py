@@ -50,6 +50,18 @@ def test_psycopg_pipeline(cluster):
     assert cluster.no_pins()
 
 
+def test_psycopg_pipeline_prepares_behind_deallocate_all(cluster):
+    """After a DROP, psycopg sends DEALLOCATE ALL in the middle of the next batch."""
+    with cluster.connect() as c:
+        c.execute("SELECT 0", prepare=True)
+        with c.pipeline() as p:
+            c.execute("DROP TABLE IF EXISTS nothing")
+            p.sync()
+            c.execute("SELECT 1")
+            c.execute("SELECT 2", prepare=True)
+        assert c.execute("SELECT 2").fetchone() == (2,)
+
+
 def test_psycopg_statement_cache_overflow(cluster):
     with cluster.connect() as c:
         c.prepare_threshold = 0

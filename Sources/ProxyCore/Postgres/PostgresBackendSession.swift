@@ -71,8 +71,8 @@ public final class PostgresBackendSession {
     }
     /// That statement's result columns, if it has been described here.
     private(set) var unnamedColumns: ResultColumns?
-    /// The last request is the proxy's own Describe, and the client's next Bind waits for the answer.
-    var isCheckingColumns = false
+    /// The proxy has sent a Flush, and the rest of the client's batch waits for the answers.
+    var isFlushing = false
     private var prepared: [UInt64: Preparation] = [:]
     private var useCounter: UInt64 = 0
 
@@ -120,10 +120,10 @@ public final class PostgresBackendSession {
         expect(Expectation(.describe, swallowed: swallowed, detail: detail))
     }
 
-    /// True once, when the Describe behind `isCheckingColumns` has been answered or skipped.
-    func takeFinishedCheck() -> Bool {
-        guard isCheckingColumns, queue.isEmpty else { return false }
-        isCheckingColumns = false
+    /// True once, when all that `isFlushing` waits for has been answered or skipped.
+    func takeFinishedFlush() -> Bool {
+        guard isFlushing, queue.isEmpty else { return false }
+        isFlushing = false
         return true
     }
 

@@ -53,7 +53,7 @@ extension PostgresClientSession {
         }
         let subject: StatementDescription.Subject = statement.map { .named($0, nil) } ?? .unnamed(serial: unnamedSerial)
         backend.expect(StatementDescription(of: subject), swallowed: true)
-        backend.isCheckingColumns = true
+        backend.isFlushing = true
         return false
     }
 

@@ -50,7 +50,7 @@ extension PostgresClientSession {
             if bodyRemaining == 0 { bodyDropped = false }
         }
         // COPY data is exempt from `holdsBehindForget`: it belongs to the query that is already running.
-        while turn.index < turn.end, !terminated, !backend.isCheckingColumns, !holdsBehindForget || backend.copyIn {
+        while turn.index < turn.end, !terminated, !backend.isFlushing, !holdsBehindForget || backend.copyIn {
             guard let header = try input.postgresHeader(at: turn.index) else { break }
             let start = turn.index
             guard try accept(header, &turn, backend) else { break }
@@ -119,6 +119,7 @@ extension PostgresClientSession {
             }
             backend.expect(Expectation(.execute, detail: detail))
             turn.index = limit
+            if detail?.effects.contains(where: \.forgetsStatements) == true { holdRestOfBatch(&turn, backend) }
         case FrontendMessage.close: return try close(limit, &turn, backend)
         case FrontendMessage.sync:
             if backend.copyIn { backend.hasIgnoredSync = true } else { backend.expect(Expectation(.sync)) }
@@ -160,6 +161,14 @@ extension PostgresClientSession {
             default: break
             }
         }
+    }
+
+    /// Which statements the server has is not known until it has answered what precedes.
+    private func holdRestOfBatch(_ turn: inout Turn, _ backend: PostgresBackendSession) {
+        guard turn.input.getInteger(at: turn.index, as: UInt8.self) != FrontendMessage.sync else { return }
+        turn.cut(to: turn.index)
+        turn.out.write { $0.writePostgresEmpty(FrontendMessage.flush) }
+        backend.isFlushing = true
     }
 
     private func makesServerForget(_ effects: [StatementEffect]) -> Bool {

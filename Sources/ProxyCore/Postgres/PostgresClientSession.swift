@@ -322,11 +322,11 @@ public final class PostgresClientSession {
         switch (phase, outcome) {
         case (.active, .ready):
             if detour != nil { return readEnded(&out) }
-            let held = backend.takeFinishedCheck() || holdsBehindForget
+            let held = backend.takeFinishedFlush() || holdsBehindForget
             holdsBehindForget = false
             if case .idle = backend.status { return transactionEnded(backend) }
             return held ? .pump : .none
-        case (.active, .moved): return backend.takeFinishedCheck() ? .pump : .none
+        case (.active, .moved): return backend.takeFinishedFlush() ? .pump : .none
         case (.unlinked, _), (.active, .internalDone): return .none
         case (.synchronising, .internalDone):
             if let error = backend.internalError {
