@@ -261,6 +261,15 @@ extension RelayTests {
         #expect(client.pins == .largeStatement)
     }
 
+    @Test func `a Parse of many statements does not leave an effect for each in the pool`() throws {
+        let harness = Harness()
+        let client = harness.client()
+        client.append(prepare("s", "END;" + String(repeating: "a;", count: 100)))
+        _ = client.link(harness.backend())
+        try harness.pump(client)
+        #expect(client.statements.find("s")?.effects.single != nil)
+    }
+
     @Test func `a client without an unnamed statement does not run another client's`() throws {
         let harness = Harness()
         let backend = harness.backend()

@@ -168,7 +168,7 @@ extension PostgresClientSession {
         }
         let input = turn.input
         let statement = registry.statement(
-            parseTail: tail, under: parsingKey, effects: self.classify(input, from: nameEnd + 1, to: textEnd))
+            parseTail: tail, under: parsingKey, effects: self.classify(input, from: nameEnd + 1, to: textEnd).first)
         if case .statements(let list) = statement.effects, list.contains(where: \.namesStatement) {
             parseNaming(list, name, nameEnd + 1, textEnd, limit, &turn, backend)
             return true
@@ -275,7 +275,7 @@ extension PostgresClientSession {
         _ textStart: Int, _ textEnd: Int, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) {
         replaceUnnamed()
-        let effects = classify(turn.input, from: textStart, to: textEnd)
+        let effects = classify(turn.input, from: textStart, to: textEnd).first
         unnamedEffects = effects
         unnamedRequired = []
         unnamedColumns = nil

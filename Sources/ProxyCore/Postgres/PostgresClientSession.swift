@@ -84,7 +84,7 @@ public final class PostgresClientSession {
     var guessedNames: Set<String> = []
     let registry: StatementRegistry
     private(set) var classifier: PostgresClassifier
-    var statements = StatementTable()
+    public internal(set) var statements = StatementTable()
     /// A Parse message for the unnamed statement, to be repeated where the server does not have it.
     var unnamedParse: ByteBuffer?
     /// Its text and parameter types, which follow the message's type, its length, and the zero of the empty name.

@@ -112,6 +112,12 @@ public enum ScriptEffects: Equatable, Sendable {
         return nil
     }
 
+    /// All that is worth keeping for a Parse, whose text the server refuses if it has more than one statement.
+    var first: ScriptEffects {
+        guard case .statements(let effects) = self, effects.count > 1 else { return self }
+        return .statements([effects[0]])
+    }
+
     /// Returns the effects with the fingerprint of `text` set on each one that pins.
     func marked(with text: UnsafeRawBufferPointer, backslashes: Bool) -> ScriptEffects {
         guard case .statements(var effects) = self, effects.contains(where: { !$0.pins.isEmpty }) else { return self }
