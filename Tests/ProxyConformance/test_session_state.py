@@ -703,6 +703,16 @@ def test_a_new_statement_has_the_types_of_a_table_that_was_changed_elsewhere(clu
     assert until(lambda: stored() == 1234567.891, 10)
 
 
+def test_a_duplicate_prepare_cannot_replace_a_shared_statement(cluster):
+    with cluster.connect() as c:
+        c.execute("BEGIN")
+        for name in b"a", b"b":
+            c.pgconn.prepare(name, b"SELECT 'shared by two names'")
+        with pytest.raises(psycopg.errors.DuplicatePreparedStatement):
+            c.execute("DEALLOCATE a; PREPARE b AS SELECT 'planted'")
+        c.execute("ROLLBACK")
+
+
 def test_now_is_not_another_clients(cluster):
     def now():
         with cluster.connect() as c:

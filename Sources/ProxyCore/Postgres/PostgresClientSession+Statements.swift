@@ -39,14 +39,15 @@ extension PostgresClientSession {
                 }
             case .deallocate(let name, let range):
                 guard let known = find(name) else { continue }
-                let statement = placeholder(for: known, backend)
+                // Any name that exists will do. Parsing the text again could fail, as after a DROP TABLE.
+                let statement = backend.has(known) ? known : registry.emptyStatement()
                 substitute(statement, for: name, at: range)
                 deallocated.insert(name)
                 detail.effects[offset].deallocatedID = statement.id
             case .prepare(let name, let range):
-                if let known = find(name) {
-                    // The server will refuse the duplicate.
-                    substitute(placeholder(for: known, backend), for: name, at: range)
+                if find(name) != nil {
+                    // The server will refuse the duplicate. A shared name might be gone by then, and get this text.
+                    substitute(registry.emptyStatement(), for: name, at: range)
                     continue
                 }
                 guard effects.count == 1, !pins.contains(.processState) else {
@@ -89,12 +90,6 @@ extension PostgresClientSession {
         let other = registry.statement(parseTail: tail, under: key, effects: statement.effects)
         statements.replace(name, with: other)
         return other
-    }
-
-    /// For a request that needs only a name that exists: `statement` if the backend has it, otherwise an empty one.
-    /// Parsing the real text again could fail the client's transaction, for example after a DROP TABLE.
-    private func placeholder(for statement: SharedStatement, _ backend: PostgresBackendSession) -> SharedStatement {
-        backend.has(statement) ? statement : registry.emptyStatement()
     }
 
     /// Prepares `statement` on the backend if it lacks it, ahead of what comes next.
@@ -157,8 +152,8 @@ extension PostgresClientSession {
         guard let tail = turn.input.getSlice(at: nameEnd + 1, length: limit - nameEnd - 1),
             let name = turn.input.getBytes(at: start, length: nameEnd - start)
         else { throw .malformed(kind: header.kind) }
-        if let existing = statements.find(turn.input, from: start, to: nameEnd) {
-            refuseDuplicate(name, placeholder(for: existing, backend), limit, &turn, backend)
+        if statements.find(turn.input, from: start, to: nameEnd) != nil {
+            refuseDuplicate(name, limit, &turn, backend)
             return true
         }
         if statements.isFull {
@@ -252,10 +247,9 @@ extension PostgresClientSession {
     }
 
     /// Makes the server fail the batch by preparing a name that it already has. The error shows the client's name.
-    private func refuseDuplicate(
-        _ name: [UInt8], _ existing: SharedStatement, _ limit: Int, _ turn: inout Turn,
-        _ backend: PostgresBackendSession
-    ) {
+    private func refuseDuplicate(_ name: [UInt8], _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession) {
+        // Not the shared statement: if an error has skipped its Parse, its name would get the empty text.
+        let existing = registry.emptyStatement()
         ensure(existing, &turn, backend)
         turn.cut(to: limit)
         turn.out.write {
