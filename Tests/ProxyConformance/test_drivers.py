@@ -62,6 +62,17 @@ def test_psycopg_pipeline_prepares_behind_deallocate_all(cluster):
         assert c.execute("SELECT 2").fetchone() == (2,)
 
 
+def test_asyncpg_decodes_a_fetch_by_its_own_cursor(cluster):
+    async def fetch(value):
+        c = await asyncpg.connect(host="127.0.0.1", port=cluster.port, user="app", password="app", database="app")
+        async with c.transaction():
+            await c.execute(f"DECLARE c CURSOR FOR SELECT {value}")
+            found = await c.fetchval("FETCH ALL FROM c")
+        await c.close()
+        return found
+    assert [asyncio.run(fetch(value)) for value in ["1::int4", "1.5::float4"] * 4] == [1, 1.5] * 4
+
+
 def test_psycopg_statement_cache_overflow(cluster):
     with cluster.connect() as c:
         c.prepare_threshold = 0

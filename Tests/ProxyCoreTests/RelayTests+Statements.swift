@@ -37,7 +37,7 @@ extension RelayTests {
 
     @Test(arguments: [
         ("SELECT $1", 0, "BES"), ("SELECT $1", 1, "CPBES"), ("SELECT ' Now '::date", 0, "PBES"),
-        ("SELECT 'nowhere'", 0, "BES"),
+        ("SELECT 'nowhere'", 0, "BES"), (#"SELECT 'it\'s', 'now'::date"#, 0, "PBES"), ("FETCH c", 0, "PBES"),
     ])
     func `a client that prepares a statement gets a recent one`(text: String, seconds: Int64, sent: String) throws {
         let harness = Harness()

@@ -31,8 +31,8 @@ public final class SharedStatement {
     let parsingKey: ParsingKey?
     /// A server has prepared it.
     var isAccepted = false
-    /// Its text has a constant such as `'now'`, so other clients get copies.
-    fileprivate var namesMoment = false
+    /// Its meaning depends on when it is parsed, so other clients get copies.
+    fileprivate var isMomentary = false
 
     init(id: UInt64, origin: Origin, effects: ScriptEffects, parsingKey: ParsingKey? = nil) {
         self.id = id
@@ -106,7 +106,7 @@ public final class StatementRegistry {
     }
 
     private func handOut(_ known: SharedStatement) -> SharedStatement {
-        guard known.namesMoment else { return known }
+        guard known.isMomentary else { return known }
         return SharedStatement(id: takeID(), origin: known.origin, effects: known.effects, parsingKey: known.parsingKey)
     }
 
@@ -122,7 +122,7 @@ public final class StatementRegistry {
         let statement = SharedStatement(
             id: takeID(), origin: .parse(copy), effects: effects(), parsingKey: parsingKey)
         if case .settings(let settings) = parsingKey {
-            statement.namesMoment = Self.mayNameMoment(copy)
+            statement.isMomentary = [false, true].contains { Self.isMomentary(copy, backslashes: $0) }
             if known.count >= StatementRegistry.capacity || bytes >= StatementRegistry.bytesMost { forgetAll() }
             known[Key(settings: settings, text: copy)] = statement
             bytes += statement.length
@@ -130,10 +130,14 @@ public final class StatementRegistry {
         return statement
     }
 
-    /// Whether the text has a constant such as `'now'`, which means the time at which it is parsed.
-    private static func mayNameMoment(_ parseTail: ByteBuffer) -> Bool {
+    /// Whether the text has a constant such as `'now'`, or is a FETCH, which takes the columns of the cursor that has
+    /// that name when it is parsed.
+    private static func isMomentary(_ parseTail: ByteBuffer, backslashes: Bool) -> Bool {
         parseTail.withUnsafeReadableBytes { tail in
-            var scanner = PostgresScanner(UnsafeRawBufferPointer(rebasing: tail.prefix { $0 != 0 }))
+            let text = UnsafeRawBufferPointer(rebasing: tail.prefix { $0 != 0 })
+            var scanner = PostgresScanner(text, backslashes: backslashes)
+            var probe = scanner
+            if probe.next() == .word, probe.spells(probe.tokenStart..<probe.index, "fetch") { return true }
             var isFound = false
             while !isFound, case let token = scanner.next(), token != .end {
                 guard token == .string else { continue }
