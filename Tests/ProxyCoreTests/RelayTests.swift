@@ -416,6 +416,29 @@ import Testing
         #expect(harness.take(&harness.clientSaw) == "A")
     }
 
+    @Test func `a batch behind a partial message keeps the backend until its Sync`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var out = RelayOutput()
+        var (first, rest) = (query("SELECT 1"), ByteBuffer())
+        rest.writePostgresMessage(FrontendMessage.copyData) { $0.writeString("ignored") }
+        first.writeBytes(rest.readBytes(length: 8) ?? [])
+        client.append(first)
+        _ = client.link(backend)
+        try harness.pump(client)
+        _ = client.advance(try harness.answer(backend, messages("CZ")), toClient: &out)
+        for request in [prepare("", "BEGIN"), bind("")] { rest.writeBytes(request.readableBytesView.dropLast(5)) }
+        // The first byte of a Flush, and then the others.
+        rest.writeInteger(FrontendMessage.flush)
+        for (bytes, answer) in [(rest, "12C"), (ByteBuffer(integer: UInt32(4)), "")] {
+            client.append(bytes)
+            try harness.pump(client)
+            let isFree = client.takeSilentEnd()
+            #expect(!isFree)
+            _ = try harness.answer(backend, messages(answer))
+        }
+    }
+
     @Test func `a COPY that fails mid-message releases the backend once the message ends`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())

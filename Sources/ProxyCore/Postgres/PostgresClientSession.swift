@@ -381,6 +381,9 @@ public final class PostgresClientSession {
 
     /// Whether the bytes just forwarded freed the backend without a response. If so, proceed as after ReadyForQuery.
     public func takeSilentEnd() -> Bool {
+        guard isFreeBehindBody else { return false }
+        // A later request may open a transaction, which the server reports only at its Sync.
+        if backend?.queue.isEmpty == false { isFreeBehindBody = false }
         guard isFreeBehindBody, bodyRemaining == 0, pending == nil else { return false }
         isFreeBehindBody = false
         return backend?.isQuiet == true
