@@ -270,6 +270,15 @@ extension RelayTests {
         #expect(client.statements.find("s")?.effects.single != nil)
     }
 
+    @Test func `a pipelined Bind does not rely on a Parse that an error may skip`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var batches = prepare("", "SELECT 1")
+        batches.writeImmutableBuffer(bind(""))
+        #expect(try run(batches, of: client, on: backend, messages("1Z12CZ"), harness) == "PSPBES")
+        #expect(try run(bind(""), of: client, on: backend, messages("2CZ"), harness) == "BES")
+    }
+
     @Test func `a client without an unnamed statement does not run another client's`() throws {
         let harness = Harness()
         let backend = harness.backend()

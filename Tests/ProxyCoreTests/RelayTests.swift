@@ -192,9 +192,9 @@ import Testing
         client.append(requests)
         _ = client.link(backend)
         try harness.pump(client)
-        #expect(harness.take(&harness.backendSaw) == "PSBEH")
+        #expect(harness.take(&harness.backendSaw) == "PSPBEH")
         // In one read.
-        #expect(try harness.answer(backend, messages("1Z2C")) == .moved)
+        #expect(try harness.answer(backend, messages("1Z12C")) == .moved)
         var sync = ByteBuffer()
         sync.writePostgresEmpty(FrontendMessage.sync)
         client.append(sync)

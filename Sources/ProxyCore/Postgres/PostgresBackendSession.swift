@@ -25,6 +25,15 @@ public final class PostgresBackendSession {
         var columns: ResultColumns?
     }
 
+    /// How far the Parse of the unnamed statement has got.
+    private enum UnnamedParsing {
+        /// If an error skips it, it skips the requests that are sent now too.
+        case inOpenBatch
+        /// An error may yet skip it, which would leave another client's statement.
+        case inUnansweredBatch
+        case answered
+    }
+
     public internal(set) var queue = CircularBuffer<Expectation>(initialCapacity: 8)
     public internal(set) var status = TransactionStatus.idle
     public internal(set) var settings = SessionSettings.none
@@ -67,8 +76,9 @@ public final class PostgresBackendSession {
     private(set) var isBatchOpen = false
     /// Which of the pool's unnamed statements the server has; nil when it may have none.
     var unnamedSerial: UInt64? {
-        didSet { unnamedColumns = nil }
+        didSet { (unnamedColumns, unnamedParsing) = (nil, .inOpenBatch) }
     }
+    private var unnamedParsing = UnnamedParsing.answered
     /// That statement's result columns, if it has been described here.
     private(set) var unnamedColumns: ResultColumns?
     /// The proxy has sent a Flush, and the rest of the client's batch waits for the answers.
@@ -113,6 +123,16 @@ public final class PostgresBackendSession {
 
     @inline(__always)
     func expect(_ expectation: Expectation) { queue.append(expectation) }
+
+    @inline(__always)
+    func expectSync() {
+        expect(Expectation(.sync))
+        if unnamedParsing == .inOpenBatch { unnamedParsing = .inUnansweredBatch }
+    }
+
+    /// Whether a request that is sent now is sure to find this unnamed statement, unless it is skipped.
+    @inline(__always)
+    func hasUnnamed(_ serial: UInt64) -> Bool { unnamedSerial == serial && unnamedParsing != .inUnansweredBatch }
 
     func expect(_ description: StatementDescription, swallowed: Bool = false) {
         let detail = ExpectationDetail()
@@ -396,6 +416,7 @@ public final class PostgresBackendSession {
         copyIn = false
         hasIgnoredSync = false
         isBatchOpen = false
+        if queue.isEmpty { unnamedParsing = .answered }
         if front.swallowed {
             // A replayed PREPARE belongs to the client's request, and nothing waits for its end.
             if let detail = front.detail, detail.statement == nil {

@@ -122,7 +122,7 @@ extension PostgresClientSession {
             if detail?.effects.contains(where: \.forgetsStatements) == true { holdRestOfBatch(&turn, backend) }
         case FrontendMessage.close: return try close(limit, &turn, backend)
         case FrontendMessage.sync:
-            if backend.copyIn { backend.hasIgnoredSync = true } else { backend.expect(Expectation(.sync)) }
+            if backend.copyIn { backend.hasIgnoredSync = true } else { backend.expectSync() }
             if forgetsInBatch {
                 forgetsInBatch = false
                 holdsBehindForget = true

@@ -309,7 +309,7 @@ extension PostgresClientSession {
 
     /// Replays the client's unnamed Parse if this backend has a different unnamed statement, or none.
     func ensureUnnamed(_ turn: inout Turn, _ backend: PostgresBackendSession) {
-        if backend.unnamedSerial == unnamedSerial { return }
+        if backend.hasUnnamed(unnamedSerial) { return }
         guard let message = unnamedParse else { return closeUnnamed(&turn, backend) }
         for statement in unnamedRequired { ensure(statement, &turn, backend) }
         turn.cut(to: turn.index)
