@@ -543,6 +543,14 @@ import Testing
         #expect(client.isPinned == isPinned)
     }
 
+    @Test(arguments: [1000, 1001]) func `SET counts toward the limit on custom parameters`(count: Int) throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        let text = (0..<count).map { "SET a.n\($0) = 1" }.joined(separator: ";")
+        _ = try run(query(text), of: client, on: backend, commands(text), harness)
+        #expect(client.isPinned == (count > 1000))
+    }
+
     /// Parses an unnamed statement and binds portals to it.
     private func open(_ portals: [String], for text: String) -> ByteBuffer {
         var bytes = ByteBuffer()

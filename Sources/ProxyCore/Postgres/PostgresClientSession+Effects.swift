@@ -41,6 +41,7 @@ extension PostgresClientSession {
             // The text would be replayed under the previous client's encoding and standard_conforming_strings.
             if !assignment.isASCII || assignment.contains("\\") { needsAudit = true }
             uncommitted.assign(name, .text(assignment))
+            if hasTooManySettings { pin(.unknownSetting, by: "too many custom parameters") }
         case .reset(let name):
             uncommitted.assign(name, nil)
             backend.isInitialQueryUndone = true
@@ -72,6 +73,11 @@ extension PostgresClientSession {
     /// Whether a role or a function may have allowed a setting that the user could neither replay nor undo.
     func isBeyondUser(_ name: String) -> Bool {
         SessionSettings.isPrivileged(name) && (defaults["is_superuser"] == "off" || hasRole)
+    }
+
+    private var hasTooManySettings: Bool {
+        let changes = committed.assignments + uncommitted.assignments
+        return settings.values.count + changes.count { settings.values[$0.name] == nil } > Self.customNamesMax
     }
 
     private var hasRole: Bool {
