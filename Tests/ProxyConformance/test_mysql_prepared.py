@@ -153,3 +153,31 @@ def test_statement_numbers_continue_after_a_change_of_user(maria):
         old = c.cmd_stmt_prepare(b"SELECT 1")["statement_id"]
         c.cmd_change_user("app", "app", "app")
         assert c.cmd_stmt_prepare(b"SELECT 2")["statement_id"] != old
+
+
+def send(connection, *commands):
+    """Writes commands, each a kind and a body, without waiting for their responses."""
+    connection._sock.sendall(b"".join(
+        (len(body) + 1).to_bytes(3, "little") + bytes([0, kind]) + body for kind, body in commands))
+
+
+def receive(connection, packets):
+    connection._next_seq_id = 1
+    return [connection._read_packet().get_all_data() for _ in range(packets)]
+
+
+@mariadb_only
+@pytest.mark.parametrize("is_direct", [True, False])
+def test_minus_one_is_the_latest_statement(maria, is_direct):
+    """As the Node.js connector executes every new text."""
+    execute = (COMMAND.COM_STMT_EXECUTE, b"\xff\xff\xff\xff\0\1\0\0\0")
+    with (maria.primary if is_direct else maria).connect(read_timeout=20) as c:
+        # The proxy answers the third preparation itself.
+        for word in b"first", b"second", b"first":
+            send(c, (COMMAND.COM_STMT_PREPARE, b"SELECT '%s'" % word), execute)
+            receive(c, 3)
+            assert receive(c, 5)[3].endswith(word)
+        send(c, (COMMAND.COM_STMT_PREPARE, b"nonsense"), execute)
+        for code in 1064, 1243:
+            with pytest.raises(pymysql.err.MySQLError, match=str(code)):
+                receive(c, 1)

@@ -380,6 +380,7 @@ extension MySQLClientSession {
     }
 
     private func prepare(_ front: Front, _ toBackend: inout RelayOutput, _ toClient: inout RelayOutput) -> Need? {
+        lastPrepared = nil
         guard front.length <= MySQLClientSession.heldTextLimit,
             let text = pending?.getSlice(at: front.start + 1, length: front.length - 1)
         else {
@@ -433,6 +434,7 @@ extension MySQLClientSession {
     /// Registers a statement under the number that the client was given.
     func add(_ shared: MySQLSharedStatement) {
         statements[nextStatement] = MySQLClientStatement(id: nextStatement, shared: shared)
+        lastPrepared = nextStatement
         preparedBytes += shared.text.readableBytes
         repeat {
             nextStatement = nextStatement == UInt32.max >> 1 ? 1 : nextStatement + 1
@@ -449,8 +451,11 @@ extension MySQLClientSession {
         return nil
     }
 
+    /// MariaDB's connectors pipeline an execution behind its preparation, and call that statement -1.
     private func statementNumber(_ front: Front) -> UInt32? {
-        front.available >= 5 ? pending?.getInteger(at: front.start + 1, endianness: .little, as: UInt32.self) : nil
+        guard front.available >= 5 else { return nil }
+        let number = pending?.getInteger(at: front.start + 1, endianness: .little, as: UInt32.self)
+        return number == UInt32.max ? lastPrepared ?? number : number
     }
 
     /// The backend's number for a statement. If the backend lacks it, starts preparing it and returns nil.

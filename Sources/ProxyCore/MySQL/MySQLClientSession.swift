@@ -99,6 +99,8 @@ public final class MySQLClientSession {
     var statements: [UInt32: MySQLClientStatement] = [:]
     /// A session that replaces another continues its numbers, as drivers may still close the old statements.
     public var nextStatement: UInt32 = 1
+    /// The number that the latest COM_STMT_PREPARE returned; nil if it failed.
+    var lastPrepared: UInt32?
     /// Bytes of the texts in `statements`.
     var preparedBytes = 0
     public internal(set) var lastInsertID: UInt64 = 0
