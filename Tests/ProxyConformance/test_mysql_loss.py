@@ -178,6 +178,12 @@ def test_a_query_pipelined_behind_a_lost_one_never_runs(maria):
         killer.join()
 
 
+def test_mariadbs_client_library_shows_the_proxys_errors(maria_impatient):
+    with once(maria_impatient.primary.is_sleeping, maria_impatient.primary.kill):
+        result = maria_impatient.client("-e", "SELECT SLEEP(20)")
+    assert "ERROR 1927 (08S01)" in result.stderr
+
+
 def test_a_killed_backend_is_an_error_not_a_disconnect(maria):
     c, boss = maria.connect(), maria.primary.connect()
     killing = once(maria.primary.is_sleeping, lambda: run(boss, f"KILL {backend(maria, c)}"))
@@ -248,7 +254,7 @@ def test_a_writer_that_becomes_read_only_is_abandoned(maria_pair):
             run(c, "INSERT INTO g VALUES (1)")
             break
         except pymysql.err.OperationalError as error:
-            assert error.args[0] in (1290, 2013) and time.time() < deadline
+            assert error.args[0] in (1290, 1927) and time.time() < deadline
     with maria_pair.replica.connect(database="app") as direct:
         assert one(direct, "SELECT COUNT(*) FROM g") == 1
 

@@ -142,7 +142,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
 
     override func violated(_ error: any Error) {
         if case MySQLWireError.authentication(let text) = error {
-            fail(MySQLServerError(code: 2059, state: "28000", message: text))
+            fail(MySQLServerError(code: 1251, state: "28000", message: text))
         } else {
             fail(.lost("the proxy received an invalid or unsupported message from the server"))
         }
@@ -159,9 +159,10 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
 }
 
 extension MySQLServerError {
-    /// The standard error code for a lost connection, which clients report as retryable.
+    /// `ER_CONNECTION_KILLED`, which drivers treat as a lost connection. Not 2013: MariaDB's client library reports a
+    /// server's error in the 2000s as a malformed packet.
     static func lost(_ message: String) -> MySQLServerError {
-        MySQLServerError(code: 2013, state: "08S01", message: message)
+        MySQLServerError(code: 1927, state: "08S01", message: message)
     }
 }
 
@@ -202,7 +203,7 @@ extension MySQLBackendConnection {
     static func isPermanent(_ error: MySQLServerError) -> Bool {
         // The others refuse the database, the client's host or the authentication plugin.
         MySQLServerError.refusedLoginCodes.contains(error.code)
-            || [1044, 1049, 1130, 1251, 1275, 1524, 2059].contains(error.code)
+            || [1044, 1049, 1130, 1251, 1275, 1524].contains(error.code)
     }
 
     static func isServerFull(_ error: MySQLServerError) -> Bool { error.code == 1040 }

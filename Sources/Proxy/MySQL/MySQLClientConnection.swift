@@ -376,7 +376,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
                 code: 9501, state: "HY000", message: "Timed-out waiting to acquire database connection")
         case .noReader:
             error = MySQLServerError(
-                code: 2003, state: "08001",
+                code: 1105, state: "08001",
                 message: "This endpoint is read-only, but the proxy has no reader among its targets")
         case .login(let refusal): error = refusal
         }
