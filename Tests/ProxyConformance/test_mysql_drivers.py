@@ -332,19 +332,21 @@ def test_compression_is_not_on_offer(maria):
     assert result.stdout.split() == ["Compression", "OFF"], result.stderr
 
 
+def ask(connection, kind, body, packets):
+    """Sends a command that PyMySQL lacks, and returns that many packets of the response."""
+    connection._execute_command(kind, body)
+    return [connection._read_packet().get_all_data() for _ in range(packets)]
+
+
 def test_the_first_row_of_a_fetch_may_span_packets(maria):
     """The row's second packet looks like the end of the result."""
     command = pymysql.constants.COMMAND
     with maria.connect(read_timeout=20) as c:
-        def ask(kind, body, packets):
-            c._execute_command(kind, body)
-            return [c._read_packet().get_all_data() for _ in range(packets)]
-
         text = "SELECT repeat('a', 8000000), concat(repeat(x'62', 8777205), x'fe00008200') UNION ALL SELECT 'second', ''"
-        statement = ask(command.COM_STMT_PREPARE, text, 4)[0][1:5]
+        statement = ask(c, command.COM_STMT_PREPARE, text, 4)[0][1:5]
         # With a read-only cursor, from which five rows are requested.
-        ask(command.COM_STMT_EXECUTE, statement + b"\1\1\0\0\0", 4)
-        assert b"second" in ask(command.COM_STMT_FETCH, statement + b"\5\0\0\0", 3)[1]
+        ask(c, command.COM_STMT_EXECUTE, statement + b"\1\1\0\0\0", 4)
+        assert b"second" in ask(c, command.COM_STMT_FETCH, statement + b"\5\0\0\0", 3)[1]
 
 
 @mariadb_only

@@ -10,7 +10,7 @@ from pymysql.constants import COMMAND
 
 from mariadb_cluster import DURATION, IS_MYSQL, ISOLATION, mariadb_only, reads_state_back
 from proxied import until
-from test_mysql_drivers import one
+from test_mysql_drivers import ask, one
 
 
 def run(connection, *statements):
@@ -617,10 +617,17 @@ def test_a_variable_keeps_its_collation(maria):
 
 
 @mariadb_only
-def test_a_variable_set_by_a_function_stays_with_its_client(maria):
-    maria.primary.run("CREATE FUNCTION app.enter(n INT) RETURNS INT NO SQL BEGIN SET @tenant = n; RETURN n; END")
-    with maria.connect() as c:
-        run(c, "SELECT enter(42)")
+@pytest.mark.parametrize("way", ["", "; DO 1", "; DO LAST_INSERT_ID(1)", "cursor"])
+def test_a_variable_set_by_a_function_stays_with_its_client(maria, way):
+    maria.primary.run(
+        "CREATE OR REPLACE FUNCTION app.enter(n INT) RETURNS INT NO SQL BEGIN SET @tenant = n; RETURN n; END")
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        if way == "cursor":
+            statement = ask(c, COMMAND.COM_STMT_PREPARE, "SELECT enter(42)", 3)[0][1:5]
+            ask(c, COMMAND.COM_STMT_EXECUTE, statement + b"\1\1\0\0\0", 3)
+            ask(c, COMMAND.COM_STMT_FETCH, statement + b"\5\0\0\0", 2)
+        else:
+            run(c, "SELECT enter(42)" + way)
         assert seen_by_others(maria, "SELECT @tenant") == {None}
         assert one(c, "SELECT @tenant") == 42
 

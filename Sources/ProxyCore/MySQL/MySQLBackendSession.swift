@@ -451,7 +451,8 @@ public final class MySQLBackendSession {
         if !front.swallowed {
             if ok.lastInsertID != 0 { report.insertID = ok.lastInsertID }
             report.warnings = Int(ok.warnings)
-            report.owesTrack = false
+            // MariaDB's OK says nothing about the earlier statements of a text.
+            if !isMariaDB { report.owesTrack = false }
             if ok.status.contains(.moreResults) { report.hasSeveralResults = true }
         }
         if ok.status.contains(.sessionStateChanged), !front.swallowed {
@@ -475,7 +476,9 @@ public final class MySQLBackendSession {
         let eof = try MySQLBackendSession.eof(payload)
         // A routine's own cursors set the flag too, and its rows follow as usual.
         if front.kind == .cursor, eof.status.contains(.cursorExists), !eof.status.contains(.moreResults) {
-            status = eof.status
+            status = eof.status.subtracting([.sessionStateChanged, .cursorExists])
+            // The statement has run to its end, and a fetch will not repeat the flag.
+            if isMariaDB, eof.status.contains(.sessionStateChanged) { report.owesTrack = true }
             report.cursorOpen = true
             finish(front)
         } else {

@@ -476,7 +476,7 @@ public final class MySQLClientSession {
         hasUsedTables = !backend.isMariaDB && !endsTransaction
         // A function may have set a user variable. The flag does not say what changed: MySQL sets it on every result,
         // and MariaDB also for the GTID of a write with RETURNING.
-        if report.owesTrack, backend.isMariaDB, !effects.flags.contains(.changesInsertID) {
+        if report.owesTrack, backend.isMariaDB, effects.isScript || !effects.flags.contains(.changesInsertID) {
             (needsAudit, hasAssigned) = (true, true)
         }
         // A statement that has only been prepared has yet to read them.
