@@ -22,6 +22,13 @@ import Testing
         #expect(relay.takeGot() == MySQLReply.packets(start + [more, MySQLReply.ok()]))
     }
 
+    @Test func `a padded SET NAMES is not kept with every statement`() throws {
+        let relay = MySQLRelay()
+        try relay.say(.query, "SET NAMES utf8mb4 /*!99999 \(String(repeating: "a", count: 100_000)) */")
+        try relay.answer(MySQLReply.packets([MySQLReply.ok()]))
+        #expect(relay.client.isPinned && relay.client.settings.parsingKey.utf8.count < 1000)
+    }
+
     @Test func `an error in place of the end of a cursor's columns is relayed`() throws {
         let relay = MySQLRelay()
         try relay.say(.prepare, "SELECT 1")

@@ -138,6 +138,10 @@ extension MySQLClientSession {
 
     private func record(_ change: MySQLEffects.Change, in content: inout MySQLSettings.Content) {
         switch change {
+        case .names(let text) where text.utf8.count > Self.nameBytesMost:
+            // Padded with a comment that the server skips. Each prepared statement would keep a copy.
+            pin(.processState)
+            content.set(names: String(decoding: text.utf8.prefix(Self.nameBytesMost), as: UTF8.self))
         case .names(let text):
             registry.accept(names: text)
             content.set(names: text)
