@@ -136,6 +136,7 @@ package enum MySQLRelayFuzz: FuzzTarget {
                 case .kill: session.passKill()
                 case .changeUser: session.reset(to: .none)
                 case .releaseForReset: replaceServer()
+                case .drain: continue
                 }
             }
         }

@@ -29,6 +29,17 @@ import Testing
         #expect(relay.client.isPinned && relay.client.settings.parsingKey.utf8.count < 1000)
     }
 
+    @Test func `cached responses wait for the client to read`() throws {
+        let relay = MySQLRelay()
+        try relay.say(.prepare, "SELECT *")
+        let column = [UInt8](repeating: 3, count: 8000)
+        try relay.answer(MySQLReply.packets([[0, 9, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], column, MySQLReply.eof()]))
+        let command = MySQLReply.packets([[MySQLCommand.prepare.rawValue] + Array("SELECT *".utf8)], from: 0)
+        for _ in 0..<100 { relay.client.append(command) }
+        try relay.drive()
+        #expect(relay.needs.last == .drain && relay.takeGot().readableBytes < 100_000)
+    }
+
     @Test func `an error in place of the end of a cursor's columns is relayed`() throws {
         let relay = MySQLRelay()
         try relay.say(.prepare, "SELECT 1")

@@ -290,6 +290,11 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private func advance() {
         if lingeringSince != 0 { endLingering() }
         while case .open = stage, let session, !isWaiting {
+            // The client must read its responses first. `readsResumed` continues.
+            if !isWritable, !session.isOnDetour {
+                if session.isIdlyLinked { startLingering() }
+                return pauseReads()
+            }
             var toBackend = RelayOutput()
             var toClient = RelayOutput()
             let need: MySQLClientSession.Need
@@ -329,6 +334,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             case .kill(let queryOnly, let id): return kill(queryOnly: queryOnly, id: id)
             case .changeUser(let payload): return changeUser(payload)
             case .releaseForReset: giveUpBackend()
+            case .drain: continue
             }
         }
     }

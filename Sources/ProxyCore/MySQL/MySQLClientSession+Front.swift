@@ -6,6 +6,9 @@ import NIOCore
 
 /// Processes the client's commands in order: each is answered locally or forwarded to the backend.
 extension MySQLClientSession {
+    /// A preparation of a few bytes can have a cached response of many kilobytes.
+    private static let localResponseBytesMax = 64 << 10
+
     /// The command at the front of `pending`.
     private struct Front {
         var command: UInt8
@@ -39,6 +42,7 @@ extension MySQLClientSession {
                 return .bytes
             }
             guard let front = try readFront() else { return .bytes }
+            if toClient.count > Self.localResponseBytesMax { return .drain }
             if let need = try process(front, &toBackend, &toClient) { return need }
         }
     }

@@ -28,6 +28,8 @@ public final class MySQLClientSession {
         case changeUser(ByteBuffer)
         /// The backend is unlinked and must be reset before it is reused.
         case releaseForReset
+        /// The client must read the proxy's own responses before it gets more.
+        case drain
     }
 
     public enum Step {
@@ -540,7 +542,7 @@ public final class MySQLClientSession {
     /// A backend is linked, but no command in flight or session state needs it.
     public var isIdlyLinked: Bool {
         guard let backend, case .active = phase else { return false }
-        return backend.isQuiet && !backend.isInTransaction && !isHeld && !isPinned
+        return backend.isQuiet && !backend.isInTransaction && !isHeld && !isPinned && visited == nil
     }
 
     /// The client's command is answered, and only the proxy's own short query about it is under way.
