@@ -36,11 +36,11 @@ public struct MySQLCapabilities: OptionSet, Sendable, Hashable {
     /// The capabilities that the proxy always requests from servers. Client-specific flags are added to these.
     public static let wanted: MySQLCapabilities = [
         .longPassword, .longFlag, .protocol41, .transactions, .secureConnection, .multiStatements, .multiResults,
-        .preparedMultiResults, .pluginAuthentication, .lengthEncodedAuthentication, .sessionTrack,
+        .pluginAuthentication, .lengthEncodedAuthentication, .sessionTrack,
     ]
 
     /// Client flags that change the server's responses. Clients that differ in them cannot share a connection.
-    public static let significant: MySQLCapabilities = [.foundRows, .ignoreSpace, .localFiles]
+    public static let significant: MySQLCapabilities = [.foundRows, .ignoreSpace, .localFiles, .preparedMultiResults]
 }
 
 /// Status flags of OK and EOF packets.

@@ -51,7 +51,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         // Have UPDATE report matched rows, as AWS's Data API does.
         var machine = MySQLBackendLogin(
             credentials: BackendCredentials(user: login.user, password: login.password), tls: .verifyFull,
-            flags: .foundRows, verifiesServer: true)
+            flags: [.foundRows, .preparedMultiResults], verifiesServer: true)
         while true {
             switch try machine.receive(&buffer) {
             case .more: try stream.read(into: &buffer)

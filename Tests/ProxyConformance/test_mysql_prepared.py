@@ -8,7 +8,7 @@ import pytest
 from pymysql.constants import COMMAND
 
 from mariadb_cluster import mariadb_only, reads_state_back
-from test_mysql_drivers import one
+from test_mysql_drivers import ask, one
 from test_mysql_session import churn, run, seen_by_others
 
 
@@ -181,3 +181,15 @@ def test_minus_one_is_the_latest_statement(maria, is_direct):
         for code in 1064, 1243:
             with pytest.raises(pymysql.err.MySQLError, match=str(code)):
                 receive(c, 1)
+
+
+@pytest.mark.parametrize("flag", [0, pymysql.constants.CLIENT.PS_MULTI_RESULTS])
+def test_out_parameters_are_a_result_only_for_clients_that_ask(maria, flag):
+    maria.primary.run("CREATE PROCEDURE IF NOT EXISTS app.gives(OUT n int) SET n = 7")
+
+    def first_packet(server):
+        with server.connect(user="app", password="app", client_flag=flag, read_timeout=20) as c:
+            statement = ask(c, COMMAND.COM_STMT_PREPARE, "CALL app.gives(?)", 3)[0][1:5]
+            # One parameter, which is null.
+            return ask(c, COMMAND.COM_STMT_EXECUTE, statement + b"\0\1\0\0\0\1\1\3\0", 1)[0][0]
+    assert first_packet(maria) == first_packet(maria.primary) == (1 if flag else 0)
