@@ -413,6 +413,16 @@ def test_an_unknown_option_changes_nothing(maria):
         run(c, "DO 1; DO 2")
 
 
+@pytest.mark.parametrize("is_direct", [True, False])
+def test_an_option_outlasts_a_change_of_user(maria, is_direct):
+    where = maria.dsn(port=maria.primary.port) if is_direct else maria.dsn()
+    with mysql.connector.connect(**where, use_pure=True, ssl_disabled=True) as c:
+        c._send_cmd(COMMAND.COM_SET_OPTION, b"\1\0")
+        c.cmd_change_user("app", "app", "app")
+        with pytest.raises(mysql.connector.ProgrammingError, match="1064"):
+            c.cmd_query("DO 1; DO 2")
+
+
 def test_temporary_tables_do_not_leak(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE leak (x int)")

@@ -259,6 +259,9 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     /// COM_CHANGE_USER: a new login over the existing connection.
     private func changeUser(_ payload: ByteBuffer) {
         giveUpBackend()
+        // A server keeps the effect of COM_SET_OPTION.
+        capabilities.remove(.multiStatements)
+        if session?.settings.content.multiStatements == true { capabilities.insert(.multiStatements) }
         guard let response = MySQLHandshakeResponse(changeUser: payload, capabilities: capabilities) else {
             return reject(MySQLServerError(code: 1047, state: "08S01", message: "Unknown command"), sequence: 1)
         }
