@@ -54,7 +54,7 @@ import Testing
     /// - Parameter type: of the second execution's parameter. The first has 8, a number.
     @Test(arguments: [
         (false, "SELECT ?", 254, true), (false, "SELECT ?", 8, false), (false, "SELECT ?, @x", 8, true),
-        (true, "SELECT ?, @x", 254, false),
+        (true, "SELECT ?, @x", 254, false), (false, #"SELECT ?, '\', @x"#, 8, true),
     ])
     func `MySQL prepares a statement again rather than reuse its types`(
         isMariaDB: Bool, text: String, type: UInt8, isPreparedAgain: Bool

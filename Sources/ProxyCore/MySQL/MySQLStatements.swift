@@ -26,17 +26,23 @@ public final class MySQLSharedStatement {
     var answer: ByteBuffer?
     /// The second in which `answer` was asked for.
     fileprivate var second: Int64 = 0
-    /// Whether its text contains a user variable.
-    private(set) lazy var namesUserVariable = text.withUnsafeReadableBytes { bytes in
-        var scanner = MySQLScanner(bytes)
-        return sequence(first: scanner.next()) { $0 == .end ? nil : scanner.next() }.contains(.userVariable)
-    }
+    /// Whether its text contains a user variable, with or without NO_BACKSLASH_ESCAPES.
+    private(set) lazy var namesUserVariable = [false, true].contains { hasUserVariable(noBackslashEscapes: $0) }
 
     init(text: ByteBuffer, database: String?, parsingKey: String, effects: MySQLEffects) {
         self.parsingKey = parsingKey
         self.text = text
         self.database = database
         self.effects = effects
+    }
+
+    private func hasUserVariable(noBackslashEscapes: Bool) -> Bool {
+        var mode = MySQLScanner.Mode()
+        mode.noBackslashEscapes = noBackslashEscapes
+        return text.withUnsafeReadableBytes { bytes in
+            var scanner = MySQLScanner(bytes, mode: mode)
+            return sequence(first: scanner.next()) { $0 == .end ? nil : scanner.next() }.contains(.userVariable)
+        }
     }
 
     /// A copy that gets its own number on the server, which keeps one cursor and one set of long data per number.
