@@ -151,14 +151,16 @@ extension EndpointTopology {
             })
     }
 
-    /// Returns a copy for a machine that cannot reach these hosts. Their instances get no clients. If one is a writer,
-    /// the endpoints with alternatives are shut: clients move on to the next address only if they cannot connect.
-    package func avoiding(_ hosts: Set<String>) -> EndpointTopology {
+    /// Returns a copy in which the instances at these `host:port` addresses get no clients.
+    ///
+    /// If one is a writer, the endpoints with alternatives are shut: clients move on to the next address only if they
+    /// cannot connect.
+    package func avoiding(_ addresses: Set<String>) -> EndpointTopology {
         EndpointTopology(
             clusters: clusters.map { cluster in
                 var cluster = cluster
                 for (index, instance) in cluster.instances.enumerated()
-                where instance.isAvailable && hosts.contains(instance.host) {
+                where instance.isAvailable && addresses.contains("\(instance.host):\(instance.port)") {
                     cluster.instances[index].isAvailable = false
                     guard instance.isWriter else { continue }
                     for index in cluster.endpoints.indices where cluster.endpoints[index].hasAlternatives == true {

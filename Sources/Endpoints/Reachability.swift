@@ -5,15 +5,15 @@ internal import NIOCore
 internal import NIOPosix
 internal import Synchronization
 
-/// Tracks the machines that this one cannot connect to. The supervisor may still reach them over other links.
+/// Tracks the instances that this machine cannot connect to. The supervisor may still reach them over other links.
 ///
-/// A machine is probed only after a client's connection to it has failed, because engines log every probe.
+/// An instance is probed only after a client's connection to it has failed, because engines log every probe.
 final class Reachability: Sendable {
     /// Long enough for a failover, which gives the waiting clients another machine to go to.
     private static let patience: Duration = .seconds(10)
     private static let probeInterval = TimeAmount.seconds(1)
 
-    /// When connections began to fail, by address.
+    /// When connections began to fail, by `host:port`. A firewall may drop only some of a machine's ports.
     private let failing = Mutex<[String: ContinuousClock.Instant]>([:])
 
     /// The addresses that have been unreachable for a while.
@@ -21,24 +21,25 @@ final class Reachability: Sendable {
         failing.withLock { Set($0.filter { $0.value.duration(to: .now) > Self.patience }.keys) }
     }
 
-    /// Records a failed connection, and probes its machine until it answers.
+    /// Records a failed connection, and probes its address until it answers.
     func note(_ error: any Error, connectingTo address: SocketAddress, on eventLoop: any EventLoop) {
-        guard !Self.isAnswer(error), let host = address.ipAddress else { return }
+        guard !Self.isAnswer(error), let host = address.ipAddress, let port = address.port else { return }
+        let place = "\(host):\(port)"
         let isNew = failing.withLock { failing in
-            guard failing[host] == nil else { return false }
-            failing[host] = .now
+            guard failing[place] == nil else { return false }
+            failing[place] = .now
             return true
         }
-        if isNew { probe(address, of: host, on: eventLoop) }
+        if isNew { probe(address, of: place, on: eventLoop) }
     }
 
-    private func probe(_ address: SocketAddress, of host: String, on eventLoop: any EventLoop) {
+    private func probe(_ address: SocketAddress, of place: String, on eventLoop: any EventLoop) {
         let connection = ClientBootstrap(group: eventLoop).connectTimeout(Self.probeInterval).connect(to: address)
         connection.flatMap { $0.close() }.whenComplete { [self] result in
             if case .failure(let error) = result, !Self.isAnswer(error) {
-                eventLoop.scheduleTask(in: Self.probeInterval) { [self] in probe(address, of: host, on: eventLoop) }
+                eventLoop.scheduleTask(in: Self.probeInterval) { [self] in probe(address, of: place, on: eventLoop) }
             } else {
-                failing.withLock { $0[host] = nil }
+                failing.withLock { $0[place] = nil }
             }
         }
     }

@@ -64,12 +64,13 @@ import Testing
         var topology = Self.topology(writer: "i1")
         topology.clusters[0].endpoints[0].hasAlternatives = true
         topology.clusters[0].instances[0].host = "10.0.0.1"
-        topology.clusters[0].instances[1].host = "10.0.0.2"
-        func shut(_ host: String) -> [String] {
-            topology.avoiding([host]).clusters[0].endpoints.filter { $0.isShut == true }.map(\.id)
+        topology.clusters[0].instances[1].host = "10.0.0.1"
+        topology.clusters[0].instances[1].port = 2
+        func shut(_ address: String) -> [String] {
+            topology.avoiding([address]).clusters[0].endpoints.filter { $0.isShut == true }.map(\.id)
         }
-        #expect(Self.targets(.reader, topology.avoiding(["10.0.0.2"])) == ["i3", "i1"])
-        #expect(shut("10.0.0.2") == [])
-        #expect(shut("10.0.0.1") == ["writer"])
+        #expect(Self.targets(.reader, topology.avoiding(["10.0.0.1:2"])) == ["i3", "i1"])
+        #expect(shut("10.0.0.1:2") == [])
+        #expect(shut("10.0.0.1:1") == ["writer"])
     }
 }
