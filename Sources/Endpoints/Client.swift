@@ -94,7 +94,7 @@ final class Client {
 
     private func forward(_ request: CancelRequest) {
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
-        request.send(to: service.state.topology.targets(of: endpoint) { _ in 0 }, on: eventLoop)
+        request.send(to: service.state.instances(behind: endpoint), on: eventLoop)
             .whenComplete { _ in bound.value.end() }
     }
 

@@ -88,6 +88,17 @@ final class EndpointState: Sendable {
         }
     }
 
+    /// The instances that may have clients of an endpoint, including those that take no new ones.
+    func instances(behind endpoint: String) -> [EndpointTopology.Instance] {
+        state.withLock { state in
+            let used = state.holders.values.filter { $0.lease.endpoint == endpoint }.map(\.lease.instance)
+            // A restarted process has no leases for the earlier clients.
+            let targets = state.topology.targets(of: endpoint) { _ in 0 }
+            var seen: Set<String> = []
+            return (targets + used).filter { seen.insert($0.id).inserted }
+        }
+    }
+
     /// Registers the close callback of an established connection. Returns false if a topology change has invalidated
     /// the lease in the meantime.
     func confirm(_ lease: Lease, close: @escaping @Sendable () -> Void) -> Bool {

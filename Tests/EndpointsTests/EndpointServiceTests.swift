@@ -241,6 +241,26 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await two.stop()
     }
 
+    @Test func `a cancel request reaches a reader that takes no new clients`() async throws {
+        let (reader, writer) = (try await Server("r", isAway: true), try await Server("w", isAway: true))
+        let port = try await Self.freePort()
+        let service = EndpointService(threads: 1, logger: Logger(label: "test"))
+        var topology = Self.topology(port, kind: .reader, [reader, writer], writer: writer)
+        topology.clusters[0].clientsSpeakFirst = true
+        try await service.apply(topology)
+        let (client, canceller) = (Client(), Client())
+        try await client.connect(port)
+        try await client.send(Array("hello".utf8))
+        try await Self.until("it is served") { client.text == "r\nhello" }
+        topology.clusters[0].instances[0].isAvailable = false
+        try await service.apply(topology)
+        try await canceller.connect(port)
+        try await canceller.send([0, 0, 0, 16, 4, 210, 22, 46, 0, 0, 0, 1, 0, 0, 0, 2])
+        try await Self.until("the reader has the request") { reader.connections == 2 }
+        try await reader.stop()
+        try await writer.stop()
+    }
+
     @Test func `a client that gives up while it waits is forgotten`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
