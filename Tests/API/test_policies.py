@@ -161,6 +161,12 @@ def test_keys_and_secrets(api, user):
         kms.schedule_key_deletion(KeyId=key["KeyId"])
 
 
+def test_naming_another_engine_does_not_satisfy_a_condition(user):
+    one = user(statement("Allow", "rds:*", condition={"StringEquals": {"rds:DatabaseEngine": "aurora-mysql"}}))
+    with pytest.raises(ClientError, match="InvalidParameterCombination"):
+        one.client("rds").modify_db_instance(DBInstanceIdentifier="demo-1", Engine="aurora-mysql")
+
+
 def test_security_groups(api, user):
     ec2 = api.client("ec2")
     mine, other = [

@@ -263,7 +263,10 @@ extension RDSService {
         try input.refuse(Self.unsupported)
         try refuseClusterProperties(input)
         let current = try instance(name, in: state)
-        let input = try await checkingInsights(input, of: cluster(current.cluster, in: state).engine)
+        let engine = try cluster(current.cluster, in: state).engine
+        // Policies see it as `rds:DatabaseEngine`.
+        try input.refuse("Engine", otherThan: engine.awsName)
+        let input = try await checkingInsights(input, of: engine)
         // A change of class restarts the engine, which needs its key to start again.
         if input.boolean("ApplyImmediately") == true,
             let wanted = input.string("DBInstanceClass") ?? current.pendingClass, wanted != current.instanceClass
