@@ -167,6 +167,25 @@ def test_naming_another_engine_does_not_satisfy_a_condition(user):
         one.client("rds").modify_db_instance(DBInstanceIdentifier="demo-1", Engine="aurora-mysql")
 
 
+def test_a_calls_tags_do_not_authorize_it_on_what_it_only_uses(api, user):
+    ec2, kms, tags = api.client("ec2"), api.client("kms"), [{"Key": "team", "Value": "web"}]
+    group = ec2.create_security_group(GroupName=api.name("office"), Description="d")["GroupId"]
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    one = user(statement("Allow", "*", condition={"StringEquals": {"aws:RequestTag/team": "web"}}))
+    assert f":security-group/{group} " in one.refusal(
+        one.client("ec2").authorize_security_group_ingress, GroupId=group, IpProtocol="tcp", FromPort=1, ToPort=1,
+        CidrIp="0.0.0.0/0", TagSpecifications=[{"ResourceType": "security-group-rule", "Tags": tags}])
+    assert ":vpc/" in one.refusal(
+        one.client("ec2").create_security_group, GroupName=api.name("office"), Description="d",
+        TagSpecifications=[{"ResourceType": "security-group", "Tags": tags}])
+    with pytest.raises(ClientError, match="KMSKeyNotAccessibleFault"):
+        one.client("rds").create_db_cluster(
+            DBClusterIdentifier=api.name(), Engine="aurora-postgresql", MasterUsername="app",
+            MasterUserPassword=PASSWORD, KmsKeyId=key, Tags=tags)
+    ec2.delete_security_group(GroupId=group)
+    kms.schedule_key_deletion(KeyId=key)
+
+
 def test_security_groups(api, user):
     ec2 = api.client("ec2")
     mine, other = [

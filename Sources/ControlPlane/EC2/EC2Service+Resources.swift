@@ -27,7 +27,10 @@ extension EC2Service {
         }
         if made == .group, !input.has("VpcId") { ids.append(VPCRecord.defaultID) }
         let tags = state.ec2Tags
-        let new = made.map { [CallResource(arn: account.ec2ARN("\($0.rawValue)/*"))] } ?? []
-        return new + ids.map { CallResource(arn: arn(of: $0), tags: tags[$0] ?? []) }
+        let isRuleTagged = operation.hasPrefix("Authorize") && input.has("TagSpecifications")
+        var named = ids.map { CallResource(arn: arn(of: $0), tags: tags[$0] ?? []) }
+        guard let new = isRuleTagged ? .rule : made else { return named }
+        for index in named.indices { named[index].takesTags = false }
+        return [CallResource(arn: account.ec2ARN("\(new.rawValue)/*"))] + named
     }
 }

@@ -47,20 +47,22 @@ struct Authorization: Sendable {
         let isLimited = (!principal.isUnlimited || call == STSService.assumption) && !Self.free.contains(call)
         let way = origin.endpoint.map { ResourcePolicy(of: .endpoint, $0.policy) }
         guard isLimited || way != nil else { return }
-        var context = context(of: principal, input, to: model, from: origin)
+        var context = context(of: principal, input, from: origin)
         context["aws:securetransport"] = ["\(isSecure)"]
+        let tagged = context.merging(Self.tagContext(of: input, to: model)) { $1 }
         var resources = try await service.resources(of: operation, input, by: signer)
         if resources.isEmpty { resources = [CallResource(arn: "*")] }
-        guard (context.values.joined() + resources.map(\.arn)).allSatisfy({ $0.utf8.count <= Self.valueBytesMax })
+        guard (tagged.values.joined() + resources.map(\.arn)).allSatisfy({ $0.utf8.count <= Self.valueBytesMax })
         else {
             throw AWSError.invalidValue("A name or value in the request is longer than \(Self.valueBytesMax) bytes.")
         }
-        guard context.values.joined().reduce(0, { $0 + 1 + $1.utf8.count }) <= Self.contextBytesMax else {
+        guard tagged.values.joined().reduce(0, { $0 + 1 + $1.utf8.count }) <= Self.contextBytesMax else {
             throw AWSError.invalidValue("The request has too many tags or context values.")
         }
         for resource in resources {
             let action = resource.action ?? call
-            let request = IAMPolicy.Request(action, on: resource.arn, context: context.merging(resource.context) { $1 })
+            let known = action == call && resource.takesTags ? tagged : context
+            let request = IAMPolicy.Request(action, on: resource.arn, context: known.merging(resource.context) { $1 })
             // Calls to another service on the caller's behalf do not pass through the VPC endpoint.
             let onTheWay =
                 action.hasPrefix("\(model.name):") ? way?.refusal(of: request, to: principal, in: account) : nil
@@ -89,10 +91,8 @@ struct Authorization: Sendable {
         }
     }
 
-    /// The condition key values for a call, except `aws:securetransport`.
-    private func context(of principal: Principal, _ input: Input, to model: ServiceModel, from origin: CallOrigin)
-        -> [String: [String]]
-    {
+    /// The condition key values for a call, except `aws:securetransport` and those of its tags.
+    private func context(of principal: Principal, _ input: Input, from origin: CallOrigin) -> [String: [String]] {
         let now = Timestamp.now
         var context = principal.context(in: account).merging(origin.context) { $1 }
         context["aws:currenttime"] = [now.iso8601]
@@ -113,6 +113,12 @@ struct Authorization: Sendable {
             context["kms:encryptioncontext:\(key.lowercased())", default: []].append(value)
         }
         context["kms:encryptioncontextkeys"] = Array(encryption.keys)
+        return context
+    }
+
+    /// The condition key values for the tags that a call sets or removes.
+    private static func tagContext(of input: Input, to model: ServiceModel) -> [String: [String]] {
+        var context: [String: [String]] = [:]
         // EC2 nests tags by resource type, KMS uses `TagKey` and `TagValue`, and some services use maps.
         // RDS does not apply its `TagSpecifications`, so they must not satisfy a condition.
         let specifications = model.name == "ec2" ? input.structures("TagSpecifications") : nil

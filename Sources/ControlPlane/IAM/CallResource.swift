@@ -9,6 +9,8 @@ struct CallResource: Sendable {
     var tags: [String: String]
     /// The action to authorize on the resource, if it differs from the call's own.
     var action: String?
+    /// False if the call's tags are for another of its resources.
+    var takesTags = true
     /// The resource's own policy, if one applies.
     var policy: ResourcePolicy?
     /// The resource's condition key values other than tags. Keys are in lower case.
