@@ -43,8 +43,8 @@ class User:
         """Returns the access-denied error of a call."""
         with pytest.raises(ClientError) as error:
             call(**parameters)
-        assert code(error) in [
-            (name, 403) for name in ("AccessDenied", "AccessDeniedException", "UnauthorizedOperation")], error.value
+        names = "AccessDenied", "AccessDeniedException", "AuthorizationError", "UnauthorizedOperation"
+        assert code(error) in [(name, 403) for name in names], error.value
         return error.value.response["Error"]["Message"]
 
     def remove(self):
@@ -184,6 +184,16 @@ def test_a_calls_tags_do_not_authorize_it_on_what_it_only_uses(api, user):
             MasterUserPassword=PASSWORD, KmsKeyId=key, Tags=tags)
     ec2.delete_security_group(GroupId=group)
     kms.schedule_key_deletion(KeyId=key)
+
+
+@pytest.mark.parametrize("service, call, resource", [
+    ("cloudwatch", "describe_alarms", "alarm:*"), ("logs", "describe_log_groups", "log-group:*"),
+    ("sns", "list_topics", "*"), ("iam", "list_users", "user/*")])
+def test_a_list_call_is_checked_against_its_kind_of_resource(user, service, call, resource):
+    arn = f"arn:aws:{service}:*:*:{resource}"
+    getattr(user(statement("Allow", "*", arn)).client(service), call)()
+    denied = user(statement("Allow", "*"), statement("Deny", "*", arn))
+    denied.refusal(getattr(denied.client(service), call))
 
 
 def test_security_groups(api, user):

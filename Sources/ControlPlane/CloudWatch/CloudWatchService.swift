@@ -27,6 +27,9 @@ extension CloudWatchService {
         let prefix = AlarmRecord.arnPrefix(account)
         let tagged = input.string("ResourceARN").map { String($0.unicodeScalars.trimmingPrefix(prefix.unicodeScalars)) }
         let names = (input.strings("AlarmNames") ?? []) + [input.string("AlarmName"), tagged].compactMap(\.self)
+        if names.isEmpty, ["DescribeAlarms", "DescribeAlarmHistory"].contains(operation) {
+            return [CallResource(arn: prefix + "*")]
+        }
         return names.map { CallResource(arn: prefix + $0, tags: alarms[$0]?.tags ?? []) }
     }
 }

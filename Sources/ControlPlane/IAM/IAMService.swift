@@ -58,6 +58,9 @@ package struct IAMService: HandlerService {
         if let arn = input.string("PolicyArn"), !operation.hasPrefix("Attach"), !operation.hasPrefix("Detach") {
             return [CallResource(arn: arn, tags: state.managedPolicy(arn, account)?.tags ?? [])]
         }
+        if let kind = Kind.allCases.first(where: { operation == "List\($0.noun)s" }) {
+            return [CallResource(arn: account.iamARN(kind.rawValue + (input.nonEmpty("PathPrefix") ?? "/")))]
+        }
         if operation == "CreatePolicy" { return [CallResource(arn: newARN("policy", input, "PolicyName"))] }
         if let arn = input.string("PolicySourceArn") {
             let identity = state.identities.values.first { $0.arn(account) == arn }

@@ -47,6 +47,7 @@ struct LogsService: HandlerService {
     ]
 
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        if operation == "DescribeLogGroups" { return [CallResource(arn: account.logGroupARN(":log-stream:"))] }
         guard let name = name(input) else { return [] }
         // Policies end a group's ARN with `:*`, which also covers its streams.
         let stream = input.string("logStreamName") ?? ""

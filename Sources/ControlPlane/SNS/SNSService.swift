@@ -35,6 +35,7 @@ struct SNSService: HandlerService {
 
     /// The topic that a call names, directly or through one of its subscriptions.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        if operation == "ListTopics" { return [CallResource(arn: arn("*"))] }
         let state = keeper.state
         let named =
             input.string("TopicArn") ?? input.string("ResourceArn") ?? input.string("Name").map(arn)
