@@ -196,6 +196,14 @@ def test_a_list_call_is_checked_against_its_kind_of_resource(user, service, call
     denied.refusal(getattr(denied.client(service), call))
 
 
+def test_a_new_secret_has_its_tags_for_a_condition(api, user):
+    one = user(statement("Allow", "secretsmanager:*", condition={"StringEquals": {"aws:ResourceTag/team": "web"}}))
+    secrets, secret = one.client("secretsmanager"), {"Name": api.name(), "SecretString": "s"}
+    one.refusal(secrets.create_secret, **secret, Tags=[{"Key": "team", "Value": "shop"}])
+    secrets.create_secret(**secret, Tags=[{"Key": "team", "Value": "web"}])
+    secrets.delete_secret(SecretId=secret["Name"], ForceDeleteWithoutRecovery=True)
+
+
 def test_security_groups(api, user):
     ec2 = api.client("ec2")
     mine, other = [

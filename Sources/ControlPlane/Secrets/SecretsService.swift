@@ -428,6 +428,10 @@ struct SecretsService: HandlerService {
 extension SecretsService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard let name = input.string("SecretId") ?? input.string("Name") else { return [] }
-        return [CallResource(secret: name, in: keeper.state, of: account)]
+        let state = keeper.state
+        let secret = CallResource(secret: name, in: state, of: account)
+        guard operation == "CreateSecret", state.secret(name, account) == nil else { return [secret] }
+        // As on AWS, a new secret counts as having the tags that it is given.
+        return [CallResource(arn: secret.arn, tags: try input.tags())]
     }
 }
