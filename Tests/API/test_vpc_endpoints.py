@@ -108,7 +108,7 @@ def test_the_policy_restricts_everyone_and_grants_nothing(api, endpoint, user):
     assert first.describe_db_clusters(DBClusterIdentifier="demo")["DBClusters"]
 
 
-def test_the_policy_applies_to_calls_that_need_no_permission(endpoint):
+def test_the_policy_applies_to_calls_that_need_no_permission(endpoint, user):
     made = endpoint.ec2.create_vpc_endpoint(
         VpcId=endpoint.vpc, ServiceName="com.amazonaws.us-east-1.sts", VpcEndpointType="Interface",
         PolicyDocument=policy(statement("Allow", "sts:GetCallerIdentity")))["VpcEndpoint"]
@@ -119,6 +119,10 @@ def test_the_policy_applies_to_calls_that_need_no_permission(endpoint):
         sts = endpoint.api.client("sts", ONCE, endpoint_url=f"http://{made['DnsEntries'][0]['DnsName']}")
         assert sts.get_caller_identity()["Arn"]
         assert "no VPC endpoint policy allows" in refusal(sts.get_session_token)
+        key = user(statement("Deny", "*")).key
+        assert endpoint.api.client(
+            "sts", ONCE, endpoint_url=sts.meta.endpoint_url, aws_access_key_id=key["accessKeyId"],
+            aws_secret_access_key=key["secretAccessKey"]).get_caller_identity()["Arn"]
     finally:
         endpoint.ec2.delete_vpc_endpoints(VpcEndpointIds=ids)
 

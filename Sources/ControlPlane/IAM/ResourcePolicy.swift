@@ -32,7 +32,8 @@ package struct ResourcePolicy: Sendable {
     package func refusal(of request: IAMPolicy.Request, to principal: Principal, in account: Account) -> Refusal? {
         let own = principal.decide(request)
         let toAccount = decide(request, principal.names.union([account.id, account.iamARN("root")]))
-        if own == .forbidden { return .forbiddenByIdentity }
+        // Some calls need no permission of the caller's own, but still that of the endpoint.
+        if own == .forbidden, owner != .endpoint { return .forbiddenByIdentity }
         if toAccount == .forbidden { return owner == .endpoint ? .forbiddenByEndpoint : .forbiddenByResource }
         let isNamed = decide(request, principal.names) == .allowed && principal.isWithinLimits(request)
         switch owner {
