@@ -279,6 +279,23 @@ extension RelayTests {
         #expect(try run(bind(""), of: client, on: backend, messages("2CZ"), harness) == "BES")
     }
 
+    @Test func `a long unnamed Parse that is skipped does not leave another client's statement in use`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var out = RelayOutput()
+        var long = prepare("", String(repeating: " ", count: 2 * PostgresClientSession.heldTextLimit))
+        client.append(ByteBuffer(bytes: bind("missing").readableBytesView.dropLast(5)))
+        client.append(long.readSlice(length: 100) ?? ByteBuffer())
+        _ = client.link(backend)
+        try harness.pump(client)
+        #expect(harness.take(&harness.backendSaw) == "BEH")
+        _ = client.advance(try harness.answer(backend, messages("E")), toClient: &out)
+        client.append(long)
+        client.append(bind(""))
+        try harness.pump(client)
+        #expect(harness.take(&harness.backendSaw) == "SCBES")
+    }
+
     @Test func `a client without an unnamed statement does not run another client's`() throws {
         let harness = Harness()
         let backend = harness.backend()
@@ -340,7 +357,8 @@ extension RelayTests {
         try harness.pump(client)
         client.append(large)
         try harness.pump(client)
-        #expect(try harness.answer(backend, messages("1Z")) == .ready)
+        // The proxy closes the previous unnamed statement first.
+        #expect(try harness.answer(backend, messages(name.isEmpty ? "31Z" : "1Z")) == .ready)
         return (harness, client, backend)
     }
 

@@ -47,13 +47,10 @@ extension PostgresClientSession {
             return true
         }
         turn.cut(to: turn.index)
-        turn.out.write { out in
-            Self.writeDescribe(statement?.serverName ?? "", to: &out)
-            out.writePostgresEmpty(FrontendMessage.flush)
-        }
+        turn.out.write { Self.writeDescribe(statement?.serverName ?? "", to: &$0) }
         let subject: StatementDescription.Subject = statement.map { .named($0, nil) } ?? .unnamed(serial: unnamedSerial)
         backend.expect(StatementDescription(of: subject), swallowed: true)
-        backend.isFlushing = true
+        awaitAnswers(&turn, backend)
         return false
     }
 

@@ -119,7 +119,12 @@ extension PostgresClientSession {
             }
             backend.expect(Expectation(.execute, detail: detail))
             turn.index = limit
-            if detail?.effects.contains(where: \.forgetsStatements) == true { holdRestOfBatch(&turn, backend) }
+            // Which statements the server has is not known until this has completed.
+            if detail?.effects.contains(where: \.forgetsStatements) == true,
+                turn.input.getInteger(at: limit, as: UInt8.self) != FrontendMessage.sync
+            {
+                awaitAnswers(&turn, backend)
+            }
         case FrontendMessage.close: return try close(limit, &turn, backend)
         case FrontendMessage.sync:
             if backend.copyIn { backend.hasIgnoredSync = true } else { backend.expectSync() }
@@ -163,9 +168,8 @@ extension PostgresClientSession {
         }
     }
 
-    /// Which statements the server has is not known until it has answered what precedes.
-    private func holdRestOfBatch(_ turn: inout Turn, _ backend: PostgresBackendSession) {
-        guard turn.input.getInteger(at: turn.index, as: UInt8.self) != FrontendMessage.sync else { return }
+    /// Holds the rest of the batch until the server has answered all that was sent.
+    func awaitAnswers(_ turn: inout Turn, _ backend: PostgresBackendSession) {
         turn.cut(to: turn.index)
         turn.out.write { $0.writePostgresEmpty(FrontendMessage.flush) }
         backend.isFlushing = true

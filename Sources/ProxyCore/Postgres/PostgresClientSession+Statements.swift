@@ -137,7 +137,16 @@ extension PostgresClientSession {
         let start = turn.index + 5
         if limit > turn.end {
             guard header.total > PostgresClientSession.heldTextLimit, start < turn.end else { return false }
-            parseLarge(header, isUnnamed: turn.input.getInteger(at: start, as: UInt8.self) == 0, backend)
+            let isUnnamed = turn.input.getInteger(at: start, as: UInt8.self) == 0
+            if isUnnamed {
+                // It cannot be repeated, so another client's must be gone even if this Parse is skipped or fails.
+                guard backend.queue.allSatisfy({ $0.kind == .emit || $0.kind == .copyEnd }) else {
+                    awaitAnswers(&turn, backend)
+                    return false
+                }
+                closeUnnamed(&turn, backend)
+            }
+            parseLarge(header, isUnnamed: isUnnamed, backend)
             pass(limit, &turn)
             skim(turn, from: start)
             return true
