@@ -2,7 +2,9 @@
 """READ_WRITE listeners with read_write_split: reads run on a reader that has what the session wrote, or on the writer.
 """
 import contextlib
+import os
 import signal
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import mysql.connector
@@ -380,3 +382,23 @@ def test_losing_a_replica_is_invisible_to_clients(maria_readers):
     assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)
     cluster.replica.stop(hard=True)
     assert maria_port_of(cluster, c) == cluster.primary.port
+
+
+@pytest.mark.parametrize("statement", [b"SET work_mem = 999", b"DO $$BEGIN SET work_mem = 999; END$$"])
+def test_clients_that_leave_while_the_proxy_asks_about_them_share_backends(pair, statement):
+    """After a write the proxy asks for the log position, and after a block for the session's state."""
+    backends = set()
+    for _ in range(40):
+        with split(pair) as c:
+            c.execute("BEGIN")
+            pid, memory = c.execute("SELECT pg_backend_pid(), current_setting('work_mem')").fetchone()
+            assert memory != "999kB"
+            backends.add(pid)
+            c.execute(statement)
+            c.pgconn.send_query(b"COMMIT")
+            with socket.socket(fileno=os.dup(c.fileno())) as raw:
+                raw.settimeout(20)
+                raw.recv(100)
+                raw.shutdown(socket.SHUT_RDWR)
+            c.close()
+    assert len(backends) < 15

@@ -65,6 +65,10 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         if state.isQuiet, session.isLinked, session.canBeReset, inTransaction || session.isPinned, !state.isMidBatch {
             state.detach(settings: session.settings)
             pool.releaseAfterReset(backend, rollBack: inTransaction, discard: session.leavesState)
+        } else if session.isWindingUp {
+            let leavesState = session.leavesState
+            session.abandonBackend()
+            pool.releaseAfterReset(backend, rollBack: false, discard: leavesState)
         } else {
             sendCancel(to: backend)
             session.abandonBackend()

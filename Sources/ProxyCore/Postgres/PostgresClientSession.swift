@@ -193,7 +193,11 @@ public final class PostgresClientSession {
 
     public var isPinned: Bool { !pins.isEmpty }
     /// Whether the backend may hold state beyond `settings` after a rollback.
-    public var leavesState: Bool { isPinned || needsAudit || !committed.isEmpty || !observed.isEmpty }
+    public var leavesState: Bool {
+        isPinned || needsAudit || phase == .auditing || !committed.isEmpty || !observed.isEmpty
+    }
+    /// The transaction is over, and only the proxy's own questions about it are outstanding.
+    public var isWindingUp: Bool { phase == .auditing || phase == .marking }
     /// False while the backend waits for the rest of a message, and would take a query for a part of it.
     public var canBeReset: Bool { bodyRemaining == 0 }
     public var isLinked: Bool { backend != nil }
