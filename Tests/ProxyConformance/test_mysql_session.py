@@ -444,6 +444,16 @@ def test_abandoned_transactions_are_rolled_back(maria):
     run(a, "DROP TABLE abandoned")
 
 
+@pytest.mark.parametrize("earlier", ["CREATE TEMPORARY TABLE resets (x int)", "SET sql_mode = ''"])
+def test_ignore_space_outlasts_other_clients(maria, earlier):
+    """Node's mysql2 asks for it by default."""
+    for _ in range(6):
+        with maria.connect(client_flag=pymysql.constants.CLIENT.IGNORE_SPACE) as c:
+            assert one(c, "SELECT COUNT (*)") == 1
+            run(c, earlier)
+        assert maria.no_pins()
+
+
 def test_reset_connection(maria):
     c = mysql.connector.connect(**maria.dsn(), use_pure=True, ssl_disabled=True)
     cursor = c.cursor()

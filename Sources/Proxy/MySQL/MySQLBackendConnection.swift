@@ -27,6 +27,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     private(set) var isReadOnly = false
     private var setup = Setup.session
     private let isSplit: Bool
+    private let flags: MySQLCapabilities
     private let credentials: BackendCredentials
     /// What to run once per group for the greeting's sake. Whoever configures the initial query must not get the
     /// privileges of the monitor's account, so all of it runs only under a login that clients have.
@@ -43,6 +44,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     ) {
         self.owner = owner
         isSplit = key.isSplit
+        flags = MySQLCapabilities(rawValue: key.flags)
         credentials = key.credentials
         let initQuery = group.shared.greeting == nil ? group.configuration.pool.initQuery : nil
         trialQuery = initQuery.flatMap {
@@ -50,7 +52,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
         }
         login = MySQLBackendLogin(
             credentials: key.credentials, tls: group.configuration.targetTLS,
-            flags: MySQLCapabilities(rawValue: key.flags), verifiesServer: group.configuration.targetCA != nil)
+            flags: flags, verifiesServer: group.configuration.targetCA != nil)
         super.init(id: id, target: target, group: group)
     }
 
@@ -127,6 +129,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
                 send(try login.encryptedNow())
             case .ready(let session, let handshake):
                 session.isReadOnly = isSplit
+                session.ignoresSpace = flags.contains(.ignoreSpace)
                 session.countBackends = { [budget = group.shared.budget, name = "\(target)"] in
                     budget.connections(to: name)
                 }

@@ -97,6 +97,8 @@ public final class MySQLBackendSession {
     var followed = ""
     /// Makes transactions read-only, so that functions called by a split read cannot write.
     public var isReadOnly = false
+    /// The login asked for `IGNORE_SPACE`. A server adds that to `sql_mode` only once, and a reset removes it.
+    public var ignoresSpace = false
     /// How many backends the server has, this one included.
     public var countBackends: () -> Int = { 1 }
     /// The client whose last insert id the server has.
@@ -197,10 +199,14 @@ public final class MySQLBackendSession {
     /// The setup for a new connection, repeated after a reset. A default database may survive the reset: the settings
     /// record none, so the next client sets its own.
     public func beginSetup() -> ByteBuffer {
-        let text =
+        var text =
             tracks ? MySQLBackendSession.setup + ", NAMES utf8mb4 COLLATE utf8mb4_general_ci" : "SET NAMES utf8mb4"
+        if ignoresSpace { text += ", sql_mode=CONCAT(@@session.sql_mode,',IGNORE_SPACE')" }
         return begin([.multiStatements(true), .query(text + Self.autocommitToggle)] + readOnlyGuard)
     }
+
+    /// An expression for the `sql_mode` of a new session.
+    var initialModes: String { ignoresSpace ? "CONCAT(@@global.sql_mode,',IGNORE_SPACE')" : "@@global.sql_mode" }
 
     /// Must follow any step that sets variables: the client's settings or the defaults may be READ WRITE.
     var readOnlyGuard: [MySQLSettings.Step] { isReadOnly ? [.query("SET SESSION TRANSACTION READ ONLY")] : [] }

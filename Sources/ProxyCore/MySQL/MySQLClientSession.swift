@@ -274,7 +274,7 @@ public final class MySQLClientSession {
             if content.variables["sql_mode"] == nil,
                 differing.contains(.noBackslashEscapes) || applied["sql_mode"] != nil
             {
-                let modes = applied["sql_mode"] == nil ? "@@session.sql_mode" : "@@global.sql_mode"
+                let modes = applied["sql_mode"] == nil ? "@@session.sql_mode" : backend.initialModes
                 // An empty literal would be NULL under EMPTY_STRING_IS_NULL.
                 content.variables["sql_mode"] =
                     defaultStatus.contains(.noBackslashEscapes)
