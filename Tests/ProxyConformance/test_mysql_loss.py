@@ -6,7 +6,7 @@ import pymysql
 import pytest
 from pymysql.constants.CLIENT import FOUND_ROWS, IGNORE_SPACE
 
-from mariadb_cluster import IS_MYSQL, sequence
+from mariadb_cluster import IS_MYSQL, mariadb_only, sequence
 from proxied import once, until
 from test_mysql_drivers import one
 from test_mysql_session import run
@@ -182,6 +182,19 @@ def test_mariadbs_client_library_shows_the_proxys_errors(maria_impatient):
     with once(maria_impatient.primary.is_sleeping, maria_impatient.primary.kill):
         result = maria_impatient.client("-e", "SELECT SLEEP(20)")
     assert "ERROR 1927 (08S01)" in result.stderr
+
+
+@mariadb_only
+def test_the_greeting_follows_a_server_that_has_changed(maria_impatient):
+    maria = maria_impatient
+    maria.primary.stop()
+    maria.primary.start("--version=10.11.99-MariaDB", "--character-set-server=cp1251")
+
+    def greeting():
+        with contextlib.suppress(pymysql.MySQLError), maria.connect() as c:
+            run(c, "DO 1")
+            return c.server_version, c.server_language
+    assert until(lambda: greeting() == ("10.11.99-MariaDB", 51), 20)
 
 
 def test_a_killed_backend_is_an_error_not_a_disconnect(maria):

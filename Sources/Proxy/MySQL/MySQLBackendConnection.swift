@@ -90,9 +90,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
         case (.loggingIn, .greeting):
             if let handshake {
                 group.shared.learn(
-                    MySQLGreeting(
-                        version: handshake.serverVersion, status: session.variableStatus,
-                        collations: session.internalRows))
+                    MySQLGreeting(handshake, status: session.variableStatus, collations: session.internalRows))
             }
             guard trialQuery != nil else { return opened() }
             setup = .reset
@@ -200,7 +198,7 @@ extension MySQLBackendConnection {
     }
 
     func teach(_ common: MySQLPoolCommon) {
-        if let session, !isReadOnly { group.shared.learn(status: session.variableStatus) }
+        if let session, let handshake, !isReadOnly { group.shared.learn(handshake, status: session.variableStatus) }
     }
 
     static func isPermanent(_ error: MySQLServerError) -> Bool {

@@ -79,9 +79,9 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
         stage = .loggingIn
         greetedStatus = greeting.status
-        if let bytes = login?.start(version: greeting.version, connectionID: number, status: greeting.status) {
-            write(bytes, flush: true)
-        }
+        let bytes = login?.start(
+            version: greeting.version, connectionID: number, collation: greeting.collation, status: greeting.status)
+        if let bytes { write(bytes, flush: true) }
     }
 
     override func take(_ bytes: ByteBuffer) { session?.append(bytes) }

@@ -39,7 +39,9 @@ final class GroupShared: Sendable {
 
     func learn(_ greeting: MySQLGreeting) { knownGreeting.withLock { $0 = greeting } }
 
-    func learn(status: MySQLStatus) { knownGreeting.withLock { $0?.status = status } }
+    func learn(_ handshake: MySQLHandshake, status: MySQLStatus) {
+        knownGreeting.withLock { $0?.follow(handshake, status: status) }
+    }
 
     func noteAccepted(_ credentials: BackendCredentials) { accepted.withLock { _ = $0.insert(credentials) } }
 

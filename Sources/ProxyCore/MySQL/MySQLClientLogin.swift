@@ -89,10 +89,12 @@ public struct MySQLClientLogin {
     }
 
     /// The greeting.
-    public mutating func start(version: String, connectionID: UInt32, status: MySQLStatus) -> ByteBuffer {
+    public mutating func start(version: String, connectionID: UInt32, collation: UInt8 = 45, status: MySQLStatus)
+        -> ByteBuffer
+    {
         let handshake = MySQLHandshake(
             serverVersion: version, connectionID: connectionID, challenge: challenge, capabilities: offered,
-            status: status, plugin: MySQLScrambles.native)
+            collation: collation, status: status, plugin: MySQLScrambles.native)
         return packet { handshake.write(to: &$0) }
     }
 
