@@ -389,3 +389,20 @@ def test_a_full_server_is_recognized_in_another_language(failover_cluster, monke
     monkeypatch.setenv("LOCPATH", str(cluster.directory))
     cluster.primary.start()
     check_idle_backends_make_room(cluster, refusal="Verbindungen")
+
+
+def test_a_dropped_database_is_refused_at_login(cluster):
+    def is_refused():
+        try:
+            cluster.connect(dbname="fleeting").close()
+        except psycopg.OperationalError as error:
+            return "does not exist" in str(error)
+
+    with cluster.primary.connect() as direct:
+        direct.execute("CREATE DATABASE fleeting")
+        # The idle client keeps the pool alive.
+        with cluster.connect(dbname="fleeting"), cluster.connect(dbname="fleeting") as c:
+            direct.execute("DROP DATABASE fleeting WITH (FORCE)")
+            with pytest.raises(psycopg.Error):
+                c.execute("SELECT 1")
+            assert until(is_refused, 10)

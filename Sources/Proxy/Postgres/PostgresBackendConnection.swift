@@ -131,7 +131,7 @@ extension PostgresBackendConnection {
     func teach(_ common: PostgresPoolCommon) {
         guard let reported = session?.reported, reported != common.defaults else { return }
         common.defaults = reported
-        common.welcomes = [:]
+        common.welcomes = ["": PostgresPoolCommon.Welcome(settings: .none, reported: reported)]
     }
 
     static func isPermanent(_ error: ServerError) -> Bool {

@@ -192,11 +192,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         pool.clients += 1
         welcomeKey = initial.values.filter { $0.key != "application_name" }
             .map { $0.key + $0.value.key }.sorted().joined(separator: "\u{0}")
-        let known = pool.common.defaults.flatMap { defaults in
-            welcomeKey.isEmpty
-                ? PostgresPoolCommon.Welcome(settings: .none, reported: defaults) : pool.common.welcomes[welcomeKey]
-        }
-        if let known, group.shared.wasAccepted(credentials) {
+        if let known = pool.common.welcomes[welcomeKey], group.shared.wasAccepted(credentials) {
             welcome(from: known, initial)
             return
         }
