@@ -373,6 +373,25 @@ def check_idle_backends_make_room(cluster, refusal):
             assert other.execute("SELECT current_user").fetchone() == ("old",)
 
 
+def test_idle_backends_make_room_under_a_roles_limit(cluster):
+    cluster.restart_proxy()
+    with cluster.primary.connect() as direct:
+        direct.execute("ALTER ROLE old CONNECTION LIMIT 1")
+        try:
+            for database in "app", "postgres", "app":
+                with cluster.connect(user="old", password="old", dbname=database) as c:
+                    assert c.execute("SELECT current_database()").fetchone() == (database,)
+        finally:
+            direct.execute("ALTER ROLE old CONNECTION LIMIT -1")
+
+
+def test_idle_backends_make_room_under_a_mysql_users_limit(maria_impatient):
+    maria_impatient.primary.run("ALTER USER boss@'%' WITH MAX_USER_CONNECTIONS 1")
+    for flag in 0, pymysql.constants.CLIENT.FOUND_ROWS, 0:
+        with maria_impatient.connect(user="boss", password="boss", client_flag=flag) as c:
+            c.query("DO 1")
+
+
 def test_idle_backends_make_room_on_a_server_that_is_full_below_the_limit(cluster):
     check_idle_backends_make_room(cluster, refusal="connection slots")
 

@@ -209,6 +209,11 @@ extension MySQLBackendConnection {
 
     static func isServerFull(_ error: MySQLServerError) -> Bool { error.code == 1040 }
 
+    /// 1226 is also the error for the hourly quotas.
+    static func isUserFull(_ error: MySQLServerError) -> Bool {
+        error.code == 1203 || error.code == 1226 && error.message.contains("max_user_connections")
+    }
+
     /// The server's own error for a failed `init_connect`.
     static func initialQueryFailure(_ message: String) -> MySQLServerError {
         MySQLServerError(code: 1184, state: "08S01", message: message)

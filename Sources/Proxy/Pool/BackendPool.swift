@@ -280,6 +280,13 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
     }
 
+    func closeSpare(on target: ProxyConfiguration.Address) -> Bool {
+        let spare = machine.idleConnections(since: Uptime.now() - ConnectionBudget.turn)
+        guard let id = spare.first(where: { connections[$0]?.target == target }) else { return false }
+        closeIdle { $0.id == id }
+        return true
+    }
+
     private func closeIdle(where condition: (Backend) -> Bool) {
         for id in machine.removeIdle(where: { id in connections[id].map(condition) ?? false }) {
             if let connection = connections[id] { remove(connection) }
@@ -428,6 +435,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             // The budget now paces the attempts. A long backoff would keep this pool out of its queue.
             group.shared.budget.noteFull(connection.target.description, now: Uptime.now())
             failures = 0
+        }
+        if Backend.isUserFull(error), machine.waiting > 0 {
+            group.closeSpares(of: key.credentials.user, on: connection.target)
         }
         // Transient (refused, starting up, too many connections): clients keep waiting until their borrow timeout.
         group.alarm()

@@ -39,6 +39,8 @@ protocol ConnectionPool: AnyObject {
     func trim(_ now: Int64)
     /// Takes the slots that are free for waiting clients, and gives up spare ones that others need.
     func rebalance(_ now: Int64)
+    /// Closes a connection to `target` that has been idle for a turn; false if there is none.
+    func closeSpare(on target: ProxyConfiguration.Address) -> Bool
     func connectionCount(_ target: ProxyConfiguration.Address) -> Int
     func topologyChanged()
     /// Applies the group's new settings. `renewing` means that the existing connections must be replaced.

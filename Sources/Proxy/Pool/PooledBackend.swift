@@ -86,6 +86,8 @@ protocol PooledBackend: AnyObject {
     static func isPermanent(_ failure: Failure) -> Bool
     /// Whether a login error means that the server has no connection left for any user.
     static func isServerFull(_ failure: Failure) -> Bool
+    /// Whether the user has as many connections as the server allows it.
+    static func isUserFull(_ failure: Failure) -> Bool
     /// The error, with this message, that clients get if the initial query fails.
     static func initialQueryFailure(_ message: String) -> Failure
     static func forgetWelcomes(_ common: Common)

@@ -144,6 +144,10 @@ extension PostgresBackendConnection {
         error.code == "53300" && !["InitializeSessionUserId", "CheckMyDatabase"].contains(error.routine)
     }
 
+    static func isUserFull(_ error: ServerError) -> Bool {
+        error.code == "53300" && error.routine == "InitializeSessionUserId"
+    }
+
     static func initialQueryFailure(_ message: String) -> ServerError { .fatal("08004", message) }
 
     static func forgetWelcomes(_ common: PostgresPoolCommon) { common.welcomes = [:] }

@@ -66,13 +66,25 @@ final class GroupContext {
     }
 
     /// Has the other loops' parts of a pool consult the budget now, instead of at their next tick.
-    func rebalanceOnOtherLoops(_ key: PoolKey) {
+    func rebalanceOnOtherLoops(_ key: PoolKey) { onOtherLoops { $0.pools[key]?.rebalance(Uptime.now()) } }
+
+    /// Has each loop close one of the user's idle connections, from whichever pool has one.
+    func closeSpares(of user: String, on target: ProxyConfiguration.Address) {
+        closeSpare(of: user, on: target)
+        onOtherLoops { $0.closeSpare(of: user, on: target) }
+    }
+
+    private func closeSpare(of user: String, on target: ProxyConfiguration.Address) {
+        for (key, pool) in pools where key.credentials.user == user {
+            if pool.closeSpare(on: target) { return }
+        }
+    }
+
+    private func onOtherLoops(_ work: @escaping @Sendable (GroupContext) -> Void) {
         let shared = self.shared
         for other in otherLoops {
             other.eventLoop.execute {
-                for group in other.value.groups where group.shared === shared {
-                    group.pools[key]?.rebalance(Uptime.now())
-                }
+                for group in other.value.groups where group.shared === shared { work(group) }
             }
         }
     }
