@@ -59,6 +59,11 @@ import Testing
         #expect(await refusal(token, after: -301) == .expired)
     }
 
+    @Test func `a token may lack the slash, as in the SDK for Go`() async {
+        #expect(await refusal(Self.plain.replacing("/?", with: "?")) == nil)
+        #expect(await refusal(Self.plain.replacing("/?", with: "/path?")) == .malformed)
+    }
+
     @Test func `a token expires with its temporary key, and the expiry cannot be forged`() async {
         #expect(await refusal(Self.temporary, after: 599) == nil)
         #expect(await refusal(Self.temporary, after: 600) == .expired)

@@ -49,12 +49,13 @@ public struct IAMToken: Sendable {
 
     /// Reads a token; its signature is not checked yet.
     public init(parsing text: String) throws(Refusal) {
-        guard text.utf8.count <= IAMToken.lengthLimit, !text.hasExcessiveMarks, let slash = text.firstIndex(of: "/"),
-            text[slash...].hasPrefix("/?")
+        guard text.utf8.count <= IAMToken.lengthLimit, !text.hasExcessiveMarks, let mark = text.firstIndex(of: "?")
         else { throw .malformed }
-        host = String(text[..<slash])
+        // The SDK for Go omits the slash, but signs it.
+        host = String(text[..<mark].dropLast(text[..<mark].hasSuffix("/") ? 1 : 0))
+        guard !host.contains("/") else { throw .malformed }
         var raw: [(name: Substring, value: Substring)] = []
-        for pair in text[slash...].dropFirst(2).split(separator: "&", omittingEmptySubsequences: false) {
+        for pair in text[mark...].dropFirst().split(separator: "&", omittingEmptySubsequences: false) {
             guard let equals = pair.firstIndex(of: "=") else { throw .malformed }
             raw.append((pair[..<equals], pair[pair.index(after: equals)...]))
         }
