@@ -134,6 +134,13 @@ import Testing
         try await fixture.keeper.update { $0.globalClusters = lone }
         _ = try await fixture.perform(
             "RemoveFromGlobalCluster", ["GlobalClusterIdentifier": "world", "DbClusterIdentifier": "c"])
+        let again: AWSValue = [
+            "GlobalClusterIdentifier": "world", "DbClusterIdentifier": "arn:aws:rds:us-east-1:123456789012:cluster:c",
+        ]
+        let refusal = await #expect(throws: AWSError.self) {
+            try await fixture.perform("RemoveFromGlobalCluster", again)
+        }
+        #expect(refusal?.code == "InvalidParameterValue" && refusal?.message.contains("is not found in global") == true)
         _ = try await fixture.perform("DeleteGlobalCluster", ["GlobalClusterIdentifier": "world"])
         #expect(try await fixture.perform("DescribeGlobalClusters", [:])["GlobalClusters"]?.list?.isEmpty == true)
     }

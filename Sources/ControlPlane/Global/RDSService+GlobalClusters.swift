@@ -230,7 +230,12 @@ extension RDSService {
 
     private func removeFromGlobalCluster(_ input: Input) async throws -> AWSValue {
         let global = try named(input)
-        let member = try member(input.required("DbClusterIdentifier"), of: global)
+        let name = try input.required("DbClusterIdentifier")
+        // Terraform removes former members again, and goes on only if it finds these words.
+        if name.hasPrefix("arn:"), !global.members.contains(where: { arn($0) == name.lowercased() }) {
+            throw AWSError.invalidValue("DB cluster \(name.prefix(200)) is not found in global cluster \(global.name).")
+        }
+        let member = try member(name, of: global)
         return try await answer(.leave(region: member.region), about: global)
     }
 
