@@ -62,7 +62,8 @@ import Testing
             "CreateGlobalCluster", ["GlobalClusterIdentifier": "world", "Engine": "aurora-postgresql"])
         await fixture.store.refuse(after: 1)
         _ = try await fixture.perform(
-            "CreateDBCluster", ServiceFixture.cluster("c").with(["GlobalClusterIdentifier": "world"]))
+            "CreateDBCluster",
+            ServiceFixture.cluster("c").with(["GlobalClusterIdentifier": "world", "PreSignedUrl": "https://rds/"]))
         let global = try #require(fixture.keeper.state.globalClusters.values.first)
         #expect(
             global.members.map(\.cluster) == ["c"] && fixture.keeper.state.clusters["c"]?.globalCluster == global.id)

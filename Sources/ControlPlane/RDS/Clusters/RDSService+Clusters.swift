@@ -56,7 +56,9 @@ extension RDSService {
     /// Builds a record from the parameters common to all new clusters, whatever the source of their data.
     func newCluster(_ input: Input, _ offer: EngineOffer) async throws -> ClusterRecord {
         let id = try input.identifier("DBClusterIdentifier")
-        try input.refuse(Self.unsupported)
+        // SDKs derive the URL from SourceRegion. Peered regions need none.
+        let isMember = input.nonEmpty("GlobalClusterIdentifier") != nil
+        try input.refuse(Self.unsupported.filter { !isMember || $0 != "PreSignedUrl" })
         for zone in input.strings("AvailabilityZones") ?? [] { try checkZone(zone) }
         if let mode = input.string("EngineMode"), mode != "provisioned" {
             throw AWSError.invalidValue("The engine mode \(mode) is not supported; use provisioned.")
