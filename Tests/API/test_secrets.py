@@ -59,6 +59,10 @@ def test_versions_are_listed_and_the_default_key_may_be_named(api):
     second = secrets.put_secret_value(SecretId=name, SecretString="two")["VersionId"]
     listed = secrets.list_secret_version_ids(SecretId=name)["Versions"]
     assert {v["VersionId"]: v["VersionStages"] for v in listed} == {first: ["AWSPREVIOUS"], second: ["AWSCURRENT"]}
+    stage = {"SecretId": name, "VersionStage": "AWSPREVIOUS"}
+    refused("InvalidParameterException", secrets.update_secret_version_stage, **stage, RemoveFromVersionId=second)
+    secrets.update_secret_version_stage(**stage, RemoveFromVersionId=first)
+    assert [v["VersionId"] for v in secrets.list_secret_version_ids(SecretId=name)["Versions"]] == [second]
     assert secrets.describe_secret(SecretId=name)["KmsKeyId"] == key
     refused("InvalidParameterException", secrets.update_secret, SecretId=name, KmsKeyId="alias/mine")
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)

@@ -30,6 +30,7 @@ struct SecretsService: HandlerService {
         "CreateSecret": { try await $0.create($1) },
         "PutSecretValue": { try await $0.put($1) },
         "UpdateSecret": { try await $0.update($1) },
+        "UpdateSecretVersionStage": { try await $0.unstage($1) },
         "GetSecretValue": { try $0.value($1) },
         "DescribeSecret": { try $0.describeOne($1) },
         "ListSecrets": { try $0.list($1) },
@@ -125,6 +126,21 @@ struct SecretsService: HandlerService {
             if input.has("KmsKeyId") { secret.key = key }
             if let text = input.string("Description") { secret.description = text }
         }
+    }
+
+    /// Terraform does this to destroy a version that has been superseded.
+    private func unstage(_ input: Input) async throws -> AWSValue {
+        guard input.string("VersionStage") == "AWSPREVIOUS", !input.has("MoveToVersionId") else {
+            throw AWSError.invalidValue("This region can only remove the stage AWSPREVIOUS.")
+        }
+        let id = try input.required("RemoveFromVersionId")
+        let changed = try await change(input) { secret in
+            guard secret.previous?.id == id else {
+                throw AWSError.invalidValue("The stage AWSPREVIOUS is not attached to that version.")
+            }
+            secret.previous = nil
+        }
+        return .structure((changed.structure ?? [:]).filter { $0.key != "VersionId" })
     }
 
     private func retag(_ input: Input, _ tags: TagChange) async throws -> AWSValue {
