@@ -68,6 +68,8 @@ package protocol EngineLink: AnyObject {
     func follow(_ replication: ReplicationSettings) throws
     /// Reader: the replication progress.
     func replicaState() throws -> ReplicaState
+    /// Secondary: a database whose files its recovery has destroyed, if there is one.
+    func lostDatabase() throws -> String?
     /// The number of sessions other than the region's own: clients, replicas, and background jobs that a shutdown would
     /// interrupt.
     ///

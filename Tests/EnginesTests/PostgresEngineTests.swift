@@ -336,6 +336,7 @@ import Testing
                 + "\"pg_wal/00000010.history\": No such file or directory", true
         ),
         ("[7] FATAL:  WAL was generated with wal_level=minimal, cannot continue recovering", true),
+        ("[7] PANIC:  WAL contains references to invalid pages", true), ("[7] PANIC:  could not write to file", false),
         ("[7] FATAL:  could not receive data from WAL stream: server closed the connection unexpectedly", false),
         ("[7] FATAL:  password authentication failed for user \"has already been removed\"", false),
         ("[7] ERROR:  x FATAL:  could not start WAL streaming: has already been removed", false),

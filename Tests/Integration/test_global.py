@@ -677,3 +677,34 @@ def test_a_secondary_is_reseeded_after_the_primary_has_logged_too_little(fresh):
         reboot(fresh, HOME)
     until("it has a new volume", lambda: fresh.status(AWAY)["volume"] != before, 60, context=fresh.context)
     fresh.wait_primary(HOME)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_changed_afterwards", [False, True])
+def test_a_secondary_that_crashes_after_a_database_has_moved_gets_it_back(fresh, is_changed_afterwards):
+    """Its recovery copies the database again, from a place that is empty by now."""
+    def in_moved(name, statement):
+        with psycopg.connect(fresh.url(name), dbname="moved", autocommit=True, connect_timeout=5) as connection:
+            return connection.execute(statement).rowcount
+
+    def is_whole():
+        with contextlib.suppress(psycopg.Error):
+            return in_moved(AWAY, "SELECT FROM t") == 1000
+
+    with fresh.connect(HOME) as connection:
+        connection.execute(TABLE)
+        connection.execute("CREATE TABLESPACE other LOCATION ''")
+        connection.execute("CREATE DATABASE moved")
+        in_moved(HOME, "CREATE TABLE t AS SELECT generate_series(1, 1000) n")
+        in_moved(HOME, "VACUUM ANALYZE")
+        fresh.spread("aurora-postgresql")
+        connection.execute("ALTER DATABASE moved SET TABLESPACE other")
+        # Replay panics at a change to a page that is gone. Without one, it notices nothing.
+        if is_changed_afterwards:
+            in_moved(HOME, "UPDATE t SET n = -n")
+        # The secondary flushes the second row's log, and so makes the replay of the first durable.
+        for n in 1, 2:
+            connection.execute("INSERT INTO heard (n) VALUES (%s)", [n])
+            fresh.wait_same()
+    fresh.by_name[AWAY].fault("crash-writer", "--cluster", "far")
+    until("it has the database", is_whole, 60, context=fresh.context)

@@ -132,6 +132,8 @@ final class MariaLink: EngineLink {
         try session.run("START SLAVE")
     }
 
+    func lostDatabase() -> String? { nil }
+
     func replicaState() throws -> ReplicaState {
         if isStuck {
             return ReplicaState(

@@ -24,15 +24,17 @@ extension PostgresEngine {
     /// Nil for a line that continues a message, and so begins with a tab.
     private static func parts(of line: String) -> (severity: Substring, message: Substring)? {
         // Verbose logs have the SQLSTATE after the severity.
-        let form = /(NOTICE|WARNING|ERROR|LOG|FATAL|DETAIL|HINT|QUERY|CONTEXT|STATEMENT):  (?:[0-9A-Z]{5}: )?(.*)/
+        let form = /(NOTICE|WARNING|ERROR|LOG|FATAL|PANIC|DETAIL|HINT|QUERY|CONTEXT|STATEMENT):  (?:[0-9A-Z]{5}: )?(.*)/
             // A combining mark that begins the message would otherwise hide the severity.
             .matchingSemantics(.unicodeScalar)
         return line.hasPrefix("\t") ? nil : line.firstMatch(of: form).map { ($0.1, $0.2) }
     }
 
-    /// Whether a log line says that the WAL is gone, was never its source's, or lacks changes.
+    /// Whether a log line says that the WAL is gone, was never its source's, lacks changes, or cannot be replayed.
     package static func endsStreaming(_ line: String) -> Bool {
         guard let (severity, message) = parts(of: line) else { return false }
+        // Without full pages, replay cannot get past changes to a database whose removal a crash has interrupted.
+        if severity == "PANIC" { return message == "WAL contains references to invalid pages" }
         if severity == "FATAL" {
             if message.hasPrefix("WAL was generated with "), message.contains("minimal") { return true }
             return streamFailures.contains(where: message.hasPrefix) && lastingCauses.contains { message.contains($0) }

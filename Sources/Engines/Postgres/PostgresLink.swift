@@ -36,6 +36,7 @@ package final class PostgresLink: EngineLink {
     /// How far the engine had replayed when `checkpoint` was first called.
     private var recovered: UInt64?
     private var hasDroppedSlots = false
+    private var hasAllDatabases = false
 
     /// The timeout applies to each call on the socket.
     package init(
@@ -172,6 +173,28 @@ package final class PostgresLink: EngineLink {
             position: row[3].flatMap(Self.position), isAtEnd: row[2] == "t", dead: dead)
         state.isHeldBack = row[5] == "t"
         return state
+    }
+
+    /// Replaying the copy of a database a second time replaces it with its source, which may have been dropped since
+    /// (`dbase_redo`). A primary prevents that with a checkpoint, but a standby need not restart from there.
+    package func lostDatabase() throws -> String? {
+        if hasAllDatabases { return nil }
+        let question = """
+            SELECT min(datname) FROM pg_database, pg_control_system(), pg_stat_file(
+                CASE dattablespace WHEN 1663 THEN 'base' ELSE format('pg_tblspc/%s/PG_%s_%s', dattablespace,
+                    current_setting('server_version_num')::int / 10000, catalog_version_no)
+                END || '/' || oid || '/PG_VERSION', true)
+            WHERE size IS NULL AND datconnlimit <> -2
+            """
+        let facts = try query("SELECT current_setting('is_superuser'), EXISTS (SELECT FROM pg_stat_wal_receiver)")
+        // Until it has replayed its own WAL, it may not know that a database without files is being dropped.
+        guard facts.last == "t" else { return nil }
+        // Twice, because replay may move a database between the look at its row and that at its file.
+        if facts.first == "on", let name = try query(question).first ?? nil {
+            return try query(question) == [name] ? name : nil
+        }
+        hasAllDatabases = true
+        return nil
     }
 
     private static let replayAwaitsQuery = """

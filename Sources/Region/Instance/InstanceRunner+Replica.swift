@@ -26,6 +26,9 @@ extension InstanceRunner {
     func tendSecondary(_ link: any EngineLink, _ process: ChildProcess) throws {
         // It is not remounted when its replication stops, so replication is restarted here.
         try tendReader(link, process, mustTell: true)
+        if let name = try link.lostDatabase(), isSourceReachable {
+            return fillAnew(process, "its recovery has lost the files of the database \(name.debugDescription)")
+        }
         // It commits no heartbeat, and goes on answering while it is cut off from storage.
         if storageStall != nil { return countAnsweringNodes() }
         state.withLock { $0.tending.answering = nil }
@@ -173,10 +176,13 @@ extension InstanceRunner {
     func endOfStreaming() -> String? {
         guard engine.settings.engine == .postgres,
             let said = PostgresEngine.endOfStreaming(in: engine.logFile, from: state.withLock { $0.tending.logBytes }),
-            let source = engine.settings.replication?.source,
-            Ports.isListening(source.port, host: source.host)
+            isSourceReachable
         else { return nil }
         return said
+    }
+
+    private var isSourceReachable: Bool {
+        engine.settings.replication?.source.map { Ports.isListening($0.port, host: $0.host) } ?? false
     }
 
     /// - Parameter process: nil if the engine has exited
