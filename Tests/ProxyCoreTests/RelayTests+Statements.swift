@@ -261,6 +261,15 @@ extension RelayTests {
         #expect(client.pins == .largeStatement)
     }
 
+    @Test func `a PREPARE waits for the DEALLOCATE that frees its name`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        _ = try run(query("PREPARE p AS SELECT 1"), of: client, on: backend, commands("PREPARE"), harness)
+        var both = query("DEALLOCATE p")
+        both.writeImmutableBuffer(query("PREPARE p AS SELECT 2"))
+        #expect(try run(both, of: client, on: backend, commands("DEALLOCATE"), harness) == "Q")
+    }
+
     @Test func `a Parse of many statements does not leave an effect for each in the pool`() throws {
         let harness = Harness()
         let client = harness.client()

@@ -176,7 +176,10 @@ extension PostgresClientSession {
     }
 
     private func makesServerForget(_ effects: [StatementEffect]) -> Bool {
-        effects.contains { $0.forgetsStatements || ($0.resetsParameters && !base.values.isEmpty) }
+        effects.contains {
+            if case .deallocate = $0.kind { return true }
+            return $0.forgetsStatements || ($0.resetsParameters && !base.values.isEmpty)
+        }
     }
 
     /// Messages that contain only a name or two. Waiting for an oversized one would hold the backend needlessly.
