@@ -126,7 +126,7 @@ extension VolumeDriver {
         if configuration.mode == .writer, core.withLock({ $0.ring != nil }) {
             let inDoubt = core.withLock { core in settleRing(&core) }
             if !awaitDurable(milliseconds: 10_000) {
-                logger.warning("detached before all of the log was durable")
+                logger.warning("detached before the last unacknowledged writes were durable")
             } else if keepingCache, inDoubt?.isEmpty == true, let absent = mapsForNextRing() {
                 CacheNote(configuration, vdl: core.withLock { $0.vdl }, absent: absent)?
                     .leave(in: configuration.directory)
