@@ -29,6 +29,17 @@ import Testing
         #expect(relay.client.isPinned && relay.client.settings.parsingKey.utf8.count < 1000)
     }
 
+    @Test func `half a command does not keep a MySQL backend that is wanted elsewhere`() throws {
+        let relay = MySQLRelay(backend: .init(connectionID: 5, status: .autocommit, tracks: true, isMariaDB: false))
+        try relay.say(.query, "SELECT a FROM t")
+        relay.client.append(ByteBuffer(bytes: [9]))
+        // Without autocommit, and so with a lock on the table that only a COMMIT releases.
+        try relay.answer(MySQLReply.rows([], status: []))
+        _ = relay.takeSent()
+        relay.endLinger()
+        #expect(relay.takeSentText().hasPrefix("COMMIT"))
+    }
+
     @Test func `cached responses wait for the client to read`() throws {
         let relay = MySQLRelay()
         try relay.say(.prepare, "SELECT *")

@@ -506,7 +506,8 @@ public final class MySQLClientSession {
         }
     }
 
-    private func afterCommand(lingers: Bool = false) -> Step {
+    /// - Parameter isYielding: the backend is wanted elsewhere, so pending bytes do not keep it
+    private func afterCommand(lingers: Bool = false, isYielding: Bool = false) -> Step {
         guard let backend else { return .none }
         phase = .active
         if detour != nil { return leaveReader() }
@@ -525,7 +526,7 @@ public final class MySQLClientSession {
             phase = .askingInsertID
             return .sendInternal(backend.beginStatement("SELECT LAST_INSERT_ID()"))
         }
-        if pending != nil { return .pump }
+        if pending != nil, !isYielding { return .pump }
         if mayHoldLocks {
             hasUsedTables = false
             phase = .unlocking
@@ -568,7 +569,7 @@ public final class MySQLClientSession {
     /// Ends the linger period: reads back what the last statements changed, or else gives up the backend.
     public func endLinger() -> Step {
         if unlinkIfSettled() { return .release }
-        return isIdlyLinked ? afterCommand() : .none
+        return isIdlyLinked ? afterCommand(isYielding: true) : .none
     }
 
     /// Unlinks the backend if nothing needs it and its state is known. Returns whether it may be released.
