@@ -416,8 +416,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             if let code = backend?.session?.report.error?.code, code == 1290 || code == 1836 { group.alarm() }
         case .internalDone: break
         }
-        let step = session.advance(outcome, toClient: &out)
+        let (step, connection) = (session.advance(outcome, toClient: &out), backend)
         send(&out)
+        // The write has found the client gone. The backend's session expects the answer to a query that was not sent.
+        if isClosed, case .sendInternal = step, let connection { lender?.discard(connection) }
         perform(step)
     }
 

@@ -425,8 +425,10 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             if !session.isOnDetour { noteAnswered() }
         case .internalDone: break
         }
-        let step = session.advance(outcome, toClient: &out)
+        let (step, connection) = (session.advance(outcome, toClient: &out), backend)
         send(&out)
+        // The write has found the client gone. The backend's session expects the answer to a query that was not sent.
+        if isClosed, case .sendInternal = step, let connection { lender?.discard(connection) }
         perform(step)
     }
 
