@@ -270,6 +270,20 @@ extension RelayTests {
         #expect(try run(both, of: client, on: backend, commands("DEALLOCATE"), harness) == "Q")
     }
 
+    @Test func `a Sync does not wait behind a DEALLOCATE that an error has skipped`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var out = RelayOutput()
+        client.append(ByteBuffer(bytes: prepare("", "nonsense").readableBytesView.dropLast(5)))
+        client.append(query("DEALLOCATE ALL"))
+        client.append(messages("S"))
+        _ = client.link(backend)
+        try harness.pump(client)
+        _ = client.advance(try harness.answer(backend, messages("E")), toClient: &out)
+        try harness.pump(client)
+        #expect(harness.take(&harness.backendSaw) == "PQS")
+    }
+
     @Test func `a Parse of many statements does not leave an effect for each in the pool`() throws {
         let harness = Harness()
         let client = harness.client()

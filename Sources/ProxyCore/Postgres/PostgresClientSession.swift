@@ -330,7 +330,11 @@ public final class PostgresClientSession {
             holdsBehindForget = false
             if case .idle = backend.status { return transactionEnded(backend) }
             return held ? .pump : .none
-        case (.active, .moved): return backend.takeFinishedFlush() ? .pump : .none
+        case (.active, .moved):
+            // An error has skipped the query that the client's Sync waits behind.
+            let isSkipped = holdsBehindForget && backend.skipsUntilSync
+            if isSkipped { holdsBehindForget = false }
+            return backend.takeFinishedFlush() || isSkipped ? .pump : .none
         case (.unlinked, _), (.active, .internalDone): return .none
         case (.synchronising, .internalDone):
             if let error = backend.internalError {
