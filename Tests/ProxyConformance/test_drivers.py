@@ -116,17 +116,19 @@ def test_answers_keep_their_order_for_a_client_that_does_not_read(cluster):
     """Once the transfer stalls, the proxy has buffered what the client's socket did not accept, and must send later
     data after it."""
     sizes = [10, 300_000, 5, 1000, 100_000, 70_000]
+    # 94 MB. Each of the two receive buffers may grow to 32 MB.
+    count = 1200
     with cluster.connect() as c, cluster.primary.connect() as direct:
         pg = c.pgconn
         pg.enter_pipeline_mode()
-        for n in range(300):
+        for n in range(count):
             pg.send_query_params(b"SELECT %d, repeat('%d', %d)" % (n, n % 10, sizes[n % 6]), None)
             if n % 50 == 49:
                 pg.pipeline_sync()
         pg.flush()
         stuck = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'"
         assert until(lambda: direct.execute(stuck).fetchone()[0], 10)
-        for n in range(300):
+        for n in range(count):
             result = pg.get_result()
             assert result.get_value(0, 0) == b"%d" % n
             assert result.get_value(0, 1) == b"%d" % (n % 10) * sizes[n % 6]
