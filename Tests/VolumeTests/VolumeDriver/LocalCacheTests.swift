@@ -142,7 +142,8 @@ import VolumeDriver
             defer { ring.unmap() }
             ring.count(written: 2 * content.count)
             try until { try Data(contentsOf: table) == Data(count: content.count) }
-            // The sweep takes the files in the order of their creation.
+            // A sweep takes the files in the order of their creation, but may have passed the log before it was written.
+            if !isHeld { try until { try Data(contentsOf: log) == Data(count: content.count) } }
             #expect(try Data(contentsOf: log).allSatisfy { $0 == (isHeld ? 1 : 0) })
         }
     }
