@@ -226,9 +226,7 @@ def test_slow_disk(region, bank):
 @pytest.mark.long("compact")
 def test_crash_writer(region, bank):
     bank.may_break = True
-    before = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(other_than=before)
+    region.crash_engine()
     bank.wait_for_commits(20)
 
 

@@ -67,9 +67,7 @@ def test_random_file_operations(region, rng, is_long):
         region.up("--cache-bytes", rng.choice(["4M", "1G"]))
 
     def crash():
-        engine = region.writer_pid()
-        region.fault("crash-writer")
-        region.wait_engine(other_than=engine)
+        region.crash_engine()
 
     def drop_cache():
         region.command("volume", "detach-cache")

@@ -8,7 +8,7 @@ import subprocess
 import psycopg
 import pytest
 
-from harness.cluster import instances, wait_all
+from harness.cluster import drop_cache, instances, wait_all
 from harness.region import PG_BIN, amcheck, children, kill, title, until
 
 pytestmark = pytest.mark.long
@@ -31,15 +31,8 @@ def run(region, *statements, dbname=None):
         return cursor.fetchall() if cursor.description else None
 
 
-def drop_cache(region, count):
-    region.command("volume", "detach-cache")
-    return wait_all(region, count)
-
-
 def crash(region):
-    old = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(old)
+    region.crash_engine()
     wait_all(region, 2)
 
 

@@ -115,9 +115,7 @@ def test_a_table_is_overwritten_with_another_or_linked_to_it(region, is_linked):
         os.link(other, table)
     else:
         table.write_bytes(other.read_bytes())
-    engine = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(other_than=engine)
+    region.crash_engine()
     with region.connect() as connection:
         assert connection.execute("SELECT (SELECT sum(n) FROM t), (TABLE other)").fetchone() == (rows, 0)
 

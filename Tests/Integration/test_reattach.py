@@ -122,9 +122,7 @@ def test_absent_blocks_stay_absent_whatever_their_file_holds(make_region):
         return region.cluster()["driver"]["fetchedBytes"]
 
     read(0)
-    engine = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(other_than=engine)
+    region.crash_engine()
     fetched = read(100)
     assert read(0) == fetched
     region.down()

@@ -332,10 +332,21 @@ def test_compression_is_not_on_offer(maria):
     assert result.stdout.split() == ["Compression", "OFF"], result.stderr
 
 
+def send(connection, *commands):
+    """Writes commands, each a kind and a body, without waiting for their responses."""
+    connection._sock.sendall(b"".join(
+        (len(body) + 1).to_bytes(3, "little") + bytes([0, kind]) + body for kind, body in commands))
+
+
+def receive(connection, packets):
+    connection._next_seq_id = 1
+    return [connection._read_packet().get_all_data() for _ in range(packets)]
+
+
 def ask(connection, kind, body, packets):
     """Sends a command that PyMySQL lacks, and returns that many packets of the response."""
-    connection._execute_command(kind, body)
-    return [connection._read_packet().get_all_data() for _ in range(packets)]
+    send(connection, (kind, body if isinstance(body, bytes) else body.encode()))
+    return receive(connection, packets)
 
 
 def test_the_first_row_of_a_fetch_may_span_packets(maria):

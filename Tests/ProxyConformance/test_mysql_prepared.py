@@ -8,7 +8,7 @@ import pytest
 from pymysql.constants import COMMAND
 
 from mariadb_cluster import mariadb_only, reads_state_back
-from test_mysql_drivers import ask, one
+from test_mysql_drivers import ask, one, receive, send
 from test_mysql_session import churn, run, seen_by_others
 
 
@@ -153,17 +153,6 @@ def test_statement_numbers_continue_after_a_change_of_user(maria):
         old = c.cmd_stmt_prepare(b"SELECT 1")["statement_id"]
         c.cmd_change_user("app", "app", "app")
         assert c.cmd_stmt_prepare(b"SELECT 2")["statement_id"] != old
-
-
-def send(connection, *commands):
-    """Writes commands, each a kind and a body, without waiting for their responses."""
-    connection._sock.sendall(b"".join(
-        (len(body) + 1).to_bytes(3, "little") + bytes([0, kind]) + body for kind, body in commands))
-
-
-def receive(connection, packets):
-    connection._next_seq_id = 1
-    return [connection._read_packet().get_all_data() for _ in range(packets)]
 
 
 @mariadb_only

@@ -22,6 +22,11 @@ def wait_all(region, count):
     return region.wait(f"{count} instances are available", ready)["clusters"][0]
 
 
+def drop_cache(region, count):
+    region.command("volume", "detach-cache")
+    return wait_all(region, count)
+
+
 def wait_writer_other_than(region, old):
     """Waits until the failover is complete and another instance is the writer."""
     def done(status):

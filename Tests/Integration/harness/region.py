@@ -275,6 +275,12 @@ class Region:
             return cluster["status"] == "available" and cluster["writer"]["pid"] not in (None, other_than)
         return self.wait("another engine runs", is_there)
 
+    def crash_engine(self):
+        """Kills the writer's engine, and waits for the next one."""
+        old = self.writer_pid()
+        self.fault("crash-writer")
+        return self.wait_engine(other_than=old)
+
     def wait_nodes(self, state="up", nodes=None, deadline=DEADLINE):
         wanted = set(nodes or ["a1", "a2", "b1", "b2", "c1", "c2"])
         return self.wait(

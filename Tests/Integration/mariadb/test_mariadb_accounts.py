@@ -70,9 +70,7 @@ def test_an_account_logs_in_with_its_password_and_no_other(region, plugin):
     assert client(region, user, "right one") == f"{user}@%"
     assert client(region, user, "right one", "SELECT COUNT(*) FROM shop.item") == "0"
     assert "Access denied" in client(region, user, "wrong one")
-    engine = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(other_than=engine)
+    region.crash_engine()
     assert client(region, user, "right one") == f"{user}@%"
 
 

@@ -117,9 +117,7 @@ def test_crash_recovery_does_not_trust_the_cached_logs(region):
     for path in [data / "ib_logfile0", *sorted(data.glob("binlog.[0-9]?????"))[-1:]]:
         with open(path, "r+b") as file:
             os.pwrite(file.fileno(), bytes(60), file.read().index(b"marked" * 10))
-    engine = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(other_than=engine)
+    region.crash_engine()
     with region.connect() as connection:
         assert connection.value("SELECT COUNT(*) FROM t.logged") == "1001"
 

@@ -106,9 +106,7 @@ def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, 
     with regions.connect(AWAY) as connection:
         # It is logged, although the server is read-only.
         connection.execute("FLUSH TABLES")
-    killed = away.writer_pid()
-    away.fault("crash-writer")
-    away.wait_engine(other_than=killed)
+    away.crash_engine()
     away.command("volume", "detach-cache")
     regions.add_instance(AWAY, 2, "aurora-mysql")
     committer.wait(50)

@@ -3,7 +3,7 @@
 
 import pytest
 
-from harness.cluster import wait_all
+from harness.cluster import drop_cache, wait_all
 from harness.region import until
 from maria_bank import check_tables
 from maria_compare import compare, contents
@@ -34,11 +34,6 @@ def run(region, *statements):
         return found
 
 
-def drop_cache(region, count):
-    region.command("volume", "detach-cache")
-    wait_all(region, count)
-
-
 def add_reader(region):
     region.command("instance", "add")
     return wait_all(region, 2)["readers"][0]
@@ -52,17 +47,11 @@ def agree(region):
         return contents(connection)
 
 
-def crash(region):
-    old = region.writer_pid()
-    region.fault("crash-writer")
-    region.wait_engine(old)
-
-
 def check_survival(region, reader):
     """The reader has followed without a remount, and neither a crash nor a cold cache changes anything."""
     before = agree(region)
     assert region.cluster()["readers"][0]["pid"] == reader["pid"], region.describe()
-    crash(region)
+    region.crash_engine()
     assert agree(region) == before
     drop_cache(region, 2)
     assert agree(region) == before
@@ -135,7 +124,7 @@ def test_tablespaces_are_exported_discarded_and_exchanged(make_maria):
         "ALTER TABLE parts EXCHANGE PARTITION low WITH TABLE exchanged",
         f"ALTER TABLE parts REORGANIZE PARTITION high INTO ({halves})")
     # Recovery and a new reader have to do without the discarded tablespace.
-    crash(region)
+    region.crash_engine()
     [reader] = wait_all(region, 2)["readers"]
     region.command("instance", "add")
     cluster = wait_all(region, 3)
