@@ -20,6 +20,7 @@ DIFFERENT_THROUGH_PROXY = {
     "guc": "reads pg_prepared_statements", "plancache": "reads pg_prepared_statements",
     "prepare": "reads pg_prepared_statements", "partition_prune": "runs EXECUTE inside a function",
     "stats": "expects a new backend after reconnecting", "temp": "expects a new backend after reconnecting",
+    "sequence": "calls lastval outside the transaction of its nextval",
 }
 # These work on pages, files or the WAL directly.
 LOW_LEVEL_EXTENSIONS = [
