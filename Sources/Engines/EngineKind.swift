@@ -120,10 +120,11 @@ extension EngineKind {
     package var sharedMinimums: [String: Int] {
         switch self {
         case .postgres:
-            // postgresql.org/docs/15/hot-standby.html, "Administrator's Overview".
+            // postgresql.org/docs/15/hot-standby.html, "Administrator's Overview". Replay also needs a slot's place for
+            // each subscription.
             [
                 "max_connections": 100, "max_worker_processes": 8, "max_wal_senders": PostgresConfiguration.walSenders,
-                "max_prepared_transactions": 0, "max_locks_per_transaction": 64,
+                "max_prepared_transactions": 0, "max_locks_per_transaction": 64, "max_replication_slots": 10,
             ]
         case .mariadb: [:]
         }

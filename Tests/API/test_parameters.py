@@ -74,14 +74,18 @@ def test_a_reset_gives_the_value_that_mariadb_derives_at_its_start(api):
 
 
 def test_a_logical_slot_survives_a_failover(api):
-    with cluster_with(api, "aurora-postgresql", "15", {"rds.logical_replication": "1"}) as name:
-        ask(api, name, "SELECT pg_create_logical_replication_slot('changes', 'test_decoding')")
-        ask(api, name, "CREATE TABLE watched AS SELECT 'before' AS word")
+    """Even to a reader that has not been rebooted since decoding was enabled."""
+    with cluster_with(api, "aurora-postgresql", "15", {"rds.logical_replication": "0"}) as name:
         api.rds.create_db_instance(
             DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-postgresql",
             DBInstanceClass="db.r6g.large")
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-2")
-        api.region.command("failover", name)
+        modify(api, name, {"rds.logical_replication": "1"}, "pending-reboot")
+        api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+        ask(api, name, "SELECT pg_create_logical_replication_slot('changes', 'test_decoding')")
+        ask(api, name, "CREATE TABLE watched AS SELECT 'before' AS word")
+        api.region.command("failover", name, "--target", f"{name}-2")
 
         def insert():
             with contextlib.suppress(psycopg.OperationalError):

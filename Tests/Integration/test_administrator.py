@@ -320,6 +320,42 @@ def test_the_limit_of_prepared_transactions_rises_but_does_not_fall_while_there_
     assert [limit_after(asked) for asked in (1, 10, 0)] == [1, 10, 10]
 
 
+def test_a_writer_starts_although_its_settings_have_no_room_for_the_slots(own):
+    with own.connect() as connection:
+        connection.execute("ALTER SYSTEM SET wal_level = logical")
+    restart(own)
+    with own.connect() as connection:
+        connection.execute("SELECT pg_create_physical_replication_slot(n) FROM unnest(ARRAY['a', 'z']) n")
+        connection.execute("SELECT pg_create_logical_replication_slot('changes', 'test_decoding')")
+        connection.execute("ALTER SYSTEM RESET wal_level")
+        connection.execute("ALTER SYSTEM SET max_replication_slots = 1")
+    settings = "SELECT current_setting('wal_level'), current_setting('max_replication_slots')"
+    own.command("volume", "detach-cache")
+    with own.connect() as connection:
+        assert connection.execute(settings).fetchone() == ("logical", "3")
+        connection.execute("SELECT pg_drop_replication_slot('changes')")
+    restart(own)
+    with own.connect() as connection:
+        assert connection.execute(settings).fetchone() == ("replica", "2")
+
+
+@pytest.mark.long
+def test_readers_and_clones_have_room_for_the_origins_of_many_subscriptions(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("instance", "add", "larger", "--set", "max_replication_slots=20")
+    wait_all(region, 2)
+    region.command("failover", "demo")
+    wait_all(region, 2)
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        for n in range(12):
+            connection.execute(f"SELECT pg_replication_origin_create('o{n}'), pg_replication_origin_advance('o{n}', '1/1')")
+    assert is_replicated(region, 2)
+    with psycopg.connect(json.loads(region.command("clone", "spare", "--json", timeout=60).stdout)["url"]) as connection:
+        assert connection.execute("SELECT count(*) FROM pg_replication_origin_status").fetchone() == (12,)
+
+
 @pytest.fixture
 def archive():
     """A directory that the account of any cluster can write to."""

@@ -258,9 +258,10 @@ package struct PostgresConfiguration: Sendable {
         }
         if let replication {
             lines += ["", "# Must be at least the writer's values: postgresql.org/docs/15/hot-standby.html."]
-            // This also applies to a promoted reader, which must recover its predecessor's prepared transactions.
+            // This also applies to a promoted reader, which must recover its predecessor's prepared transactions
+            // and subscriptions.
             for name in replication.minimums.keys.sorted()
-            where replication.source != nil || name == "max_prepared_transactions" {
+            where replication.source != nil || ["max_prepared_transactions", "max_replication_slots"].contains(name) {
                 lines.append("\(name) = \(limit(name))")
             }
         }

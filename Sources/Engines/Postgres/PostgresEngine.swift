@@ -268,8 +268,10 @@ package struct PostgresEngine: EngineAdapter {
         let isCopy = !statements.isEmpty || settings.isPassive == true
         let part: PostgresStartScript.Standing? = settings.replication?.isPrimary.map { $0 ? .primary : .secondary }
         let standing = isCopy ? .copy : isDetached ? .detached : part ?? .ordinary
+        let originsLimit = isAtLeast(18) ? "max_active_replication_origins" : "max_replication_slots"
+        let script = PostgresStartScript.text(isAudited: isAudited, originsLimit: originsLimit, settings.replication)
         var arguments = [
-            "-c", PostgresStartScript.text(isAudited: isAudited, settings.replication), data, settings.binaries,
+            "-c", script, data, settings.binaries,
             limits.joined(separator: " "), standing == .detached ? partingFile : statements,
             configuration.resetsAlterSystem ? "reset" : "", standing.rawValue, "-D", data,
         ]

@@ -29,11 +29,15 @@ enum PostgresStartScript {
         "member_of_" + globalCluster.filter { $0.isASCII && ($0.isLetter || $0.isNumber) }.prefix(64)
     }
 
-    /// - Parameter isAudited: whether to load pgaudit
-    static func text(isAudited: Bool, _ replication: ReplicationSettings?) -> String {
+    /// - Parameters:
+    ///   - isAudited: whether to load pgaudit
+    ///   - originsLimit: the name of the setting that limits replication origins
+    static func text(isAudited: Bool, originsLimit: String, _ replication: ReplicationSettings?) -> String {
         let (joined, left) = (replication?.globalCluster.map(mark), replication?.detachedFrom.map(mark))
-        let head = ["joined=\(joined ?? "") left=\(left ?? "")", "run() {"]
-        let steps = [readControlFile, dropLeftovers, resetSettings, chooseRecovery, chooseLimits, pinRecovery]
+        let head = ["joined=\(joined ?? "") left=\(left ?? "") origins_limit=\(originsLimit)", "run() {"]
+        let steps = [
+            readControlFile, dropLeftovers, resetSettings, chooseRecovery, chooseLimits, admitSlots, pinRecovery,
+        ]
         return (head + steps + (isAudited ? [loadAuditing] : []) + [start, "}", main]).joined(separator: "\n")
     }
 
@@ -57,6 +61,7 @@ enum PostgresStartScript {
     /// pg_control cannot be read, nor does a server that needs it in `chooseRecovery`. Others report that themselves.
     private static let readControlFile = """
         facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ "$5" = ordinary ]; } || exit
+        is_shut_down() { printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$'; }
         postgres=$1/postgres limits=$2 statements=$3 reset=$4 standing=$5 altered=$0/postgresql.auto.conf
         shift 5
         [ ! -s "$0/standby.signal" ] ||
@@ -118,6 +123,7 @@ enum PostgresStartScript {
             case $name in
                 max_prepared_transactions) fact=max_prepared_xacts ;;
                 max_locks_per_transaction) fact=max_locks_per_xact ;;
+                max_replication_slots) continue ;;
                 *) fact=$name ;;
             esac
             last=${facts#*"$fact setting:"}
@@ -125,13 +131,35 @@ enum PostgresStartScript {
             if [ -e "$0/standby.signal" ]; then
                 set -- "$@" -c "$name=$((last > asked ? last : asked))"
             elif [ $fact = max_prepared_xacts ] && [ $last -gt 0 ]; then
-                { printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$' &&
-                    [ -z "$(ls "$0/pg_twophase")" ]; } ||
+                { is_shut_down && [ -z "$(ls "$0/pg_twophase")" ]; } ||
                     [ "$("$postgres" "$@" -C $name || echo 0)" -ge $last ] || set -- "$@" -c "$name=$last"
             elif [ $fact = max_wal_senders ] && grep -iqs $name "$altered"; then
                 [ "$("$postgres" "$@" -C $name || echo 0)" -ge \(PostgresConfiguration.walSenders) ] ||
                     [ "$("$postgres" "$@" -C wal_level)" = minimal ] || set -- "$@" -c "$name=$asked"
             fi
+        done
+        """
+
+    /// Replication slots and the origins of subscriptions are in the volume too, and a server whose settings have no
+    /// room for them does not start. Up to version 17, one setting limits both. The WAL that is to be replayed may bring
+    /// more origins than the checkpoint has, under another server's limit. So a server that has some, or whose WAL may
+    /// be another cluster's, gets plenty of room.
+    ///
+    /// A slot's state has its database at byte 80, or zero if the slot is physical (`ReplicationSlotOnDisk`). The
+    /// checkpoint has 16 bytes for each origin, and 8 more (`CheckPointReplicationOrigin`).
+    private static let admitSlots = """
+        slots=0 database= origins=$(($(stat -c %s "$0/pg_logical/replorigin_checkpoint" 2>/dev/null || echo 0) / 16))
+        if [ $origins -gt 0 ] || [ "$standing" != ordinary ]; then
+            is_shut_down && [ ! -e "$0/standby.signal" ] || origins=$((origins + 1000))
+        fi
+        for state in "$0"/pg_replslot/*/state; do
+            [ -e "$state" ] || continue
+            slots=$((slots + 1)) database=${database:-$(od -An -j80 -N4 -tu4 "$state" | tr -d ' 0')}
+        done
+        [ -z "$database" ] || set -- "$@" -c wal_level=logical
+        for need in max_replication_slots=$slots $origins_limit=$origins; do
+            [ ${need#*=} = 0 ] || [ "$("$postgres" "$@" -C ${need%=*} || echo 0)" -ge ${need#*=} ] ||
+                set -- "$@" -c $need
         done
         """
 
