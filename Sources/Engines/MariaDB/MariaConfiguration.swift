@@ -315,7 +315,7 @@ package struct MariaConfiguration: Sendable {
         "tmpdir": "the instance keeps temporary files local", "socket": "the instance's health check uses it",
         "pid_file": "the instance watches the engine itself", "log_error": "the instance manages the log",
         "general_log_file": "the instance manages the log", "slow_query_log_file": "the instance manages the log",
-        "log_slow_query_file": "the instance manages the log",
+        "log_slow_query_file": "the instance manages the log", "log_basename": "the instance names the logs",
         "ssl": "TLS is always available; use require_secure_transport to enforce it",
         "ssl_cert": "the region's CA issues it",
         "ssl_key": "the region's CA issues it", "skip_ssl": "readers and proxies require TLS",
