@@ -333,8 +333,8 @@ def test_ordinary_user(make_region, public_program):
             stdin=subprocess.DEVNULL, env={"PATH": "/usr/bin:/bin", "HOME": "/"}, **options)
 
     assert "ulimit -u" in command("up", "--detach", "--timeout", "5", launcher=["prlimit", "--nproc=40"]).stderr
-    assert "ulimit -f" in command("up", "--detach", "--timeout", "5", launcher=["prlimit", "--fsize=9000000"]).stderr
-    result = command("up", "--detach", "--port", str(region.port))
+    assert "ulimit -f" in command("up", "--detach", "--timeout", "5", launcher=["prlimit", f"--fsize={(5 << 30) - 1}"]).stderr
+    result = command("up", "--detach", "--port", str(region.port), launcher=["prlimit", f"--fsize={5 << 30}"])
     try:
         assert result.returncode == 0, result.stderr
         with region.connect() as connection:

@@ -9,8 +9,8 @@ enum ResourceLimits {
     /// A region that is out of threads waits for some to end, and hung with a limit of 64. This leaves a margin for
     /// PostgreSQL's clients, which are a process each.
     private static let threadsLeast: rlim_t = 256
-    /// PostgreSQL's files grow to half of this.
-    private static let fileBytesLeast: rlim_t = 2 << 30
+    /// The ring is a sparse file of a little over 4 GiB.
+    private static let fileBytesLeast: rlim_t = 5 << 30
 
     static func check() throws {
         let tasks = ControlGroups.tasksMax(of: KernelFile.text("/proc/self/cgroup"), read: KernelFile.text)
