@@ -134,6 +134,10 @@ package final class LayerStore: Sendable {
         manifestLock.withLock { _ in state.withLock { $0.failure = $0.failure ?? .closed } }
     }
 
+    /// Whether every change fails until the directory is reopened: after `close`, or if it is not known which manifest
+    /// is on the disk.
+    package var isStopped: Bool { state.withLock { $0.failure != nil } }
+
     /// Changes the set of layers, durably; what the change took out is unlinked.
     /// - Throws: the manifest could not be written; the set is as it was (a crash may leave the new one, which is as
     ///   good).
@@ -181,13 +185,13 @@ package final class LayerStore: Sendable {
 
     private func write(_ manifest: Manifest) throws {
         try manifest.stage(in: directory, identity, onStep: onStep)
-        do throws(LayerStoreError) {
+        do {
             try Manifest.install(in: directory)
-            try? onStep?(.manifestRenamed)
+            try onStep?(.manifestRenamed)
             try directory.sync()
         } catch {
             // Either manifest may be on the disk, so the layers of both must stay.
-            state.withLock { $0.failure = error }
+            state.withLock { $0.failure = error as? LayerStoreError ?? .closed }
             throw error
         }
         try? onStep?(.manifestDurable)

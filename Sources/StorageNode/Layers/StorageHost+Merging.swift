@@ -150,7 +150,7 @@ extension StorageHost {
             return try layers.compact(
                 horizon: readPoints(of: id).horizon, pins: self.readPoints(of: id).pins, isWriterBusy: isWriterBusy,
                 with: segments.dropFirst().map(\.layers), mayUse: leavesRoomForCuts)
-        } catch  where StorageFailure(error)?.isFull == true {
+        } catch  where StorageFailure(error)?.isFull == true && !layers.isStopped {
             // A merge needs far more room than a cut, so the node can still take writes.
             logger.warning("no room to merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])
             state.withLock { _ = $0.cramped.insert(id) }

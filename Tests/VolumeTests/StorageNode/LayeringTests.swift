@@ -84,6 +84,29 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `merging resumes after a full disk has left the manifest in doubt`() throws {
+        let path = Mutex("")
+        let (isQuiet, hasFailed) = (Latch(), Latch())
+        @Sendable func fail(_ step: StoreStep) throws {
+            guard F.isOnThread("merge"), !hasFailed.wait(.zero) else { return }
+            // A later cut would notice the failure too.
+            if step == .layerCreated { _ = isQuiet.wait(.seconds(60)) }
+            guard step == .manifestRenamed, isQuiet.wait(.zero) else { return }
+            hasFailed.open()
+            throw LayerStoreError.system(call: "fsync", path: path.withLock { $0 }, errno: ENOSPC)
+        }
+        try F.run(onLayerStep: fail) { fixture in
+            path.withLock { $0 = fixture.layers(of: F.a1) }
+            fixture.install([F.a1], on: F.a1)
+            let end = try fixture.append(Self.parts, after: .zero, to: [F.a1])
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+            let unmerged = try #require(fixture.segment(of: F.a1)?.layers)
+            isQuiet.open()
+            try #require(hasFailed.wait(.seconds(30)))
+            try fixture.wait { fixture.segment(of: F.a1)?.layers ?? .max < unmerged }
+        }
+    }
+
     @Test func `a part that every node refuses is not kept in memory`() throws {
         try F.run { fixture in
             for node in F.both {
