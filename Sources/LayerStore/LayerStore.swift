@@ -119,12 +119,7 @@ package final class LayerStore: Sendable {
     // MARK: - Changing the set
 
     /// Claims the store for a compaction or import. Returns false if one is already running.
-    func becomeBusy() -> Bool {
-        isBusy.withLock { isBusy in
-            defer { isBusy = true }
-            return !isBusy
-        }
-    }
+    func becomeBusy() -> Bool { isBusy.withLock { !exchange(&$0, with: true) } }
 
     func becomeIdle() { isBusy.withLock { $0 = false } }
 

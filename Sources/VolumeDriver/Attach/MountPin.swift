@@ -48,10 +48,7 @@ extension VolumeDriver {
     }
 
     func releasePin() {
-        let (pin, reachable) = core.withLock { core in
-            defer { core.pin = nil }
-            return (core.pin, core.reachable)
-        }
+        let (pin, reachable) = core.withLock { ($0.pin.take(), $0.reachable) }
         if let pin { _ = send(pin, seconds: 0, to: reachable.sorted()) }
     }
 
