@@ -134,8 +134,6 @@ import Testing
         let group = try await group("g", in: vpc)
         let made = try #require(try await ec2("CreateVpcEndpoint", endpoint)["VpcEndpoint"]?["VpcEndpointId"])
         _ = try await fixture.perform("CreateDBSubnetGroup", subnetGroup(subnets))
-        #expect(await refusal("DeleteSubnet", ["SubnetId": subnets[0]]) == "DependencyViolation")
-        _ = try await fixture.perform("DeleteDBSubnetGroup", subnetGroup([]))
         let steps: [(String, AWSValue)] =
             subnets.map { ("DeleteSubnet", ["SubnetId": $0]) } + [
                 ("DeleteSecurityGroup", ["GroupId": group]), ("DeleteVpcEndpoints", ["VpcEndpointIds": [made]]),
@@ -144,8 +142,25 @@ import Testing
             #expect(await refusal("DeleteVpc", ["VpcId": vpc]) == "DependencyViolation")
             _ = try await ec2(operation, input)
         }
+        #expect(await refusal("DeleteVpc", ["VpcId": vpc]) == "DependencyViolation")
+        _ = try await fixture.perform("DeleteDBSubnetGroup", subnetGroup([]))
         _ = try await ec2("DeleteVpc", ["VpcId": vpc])
         #expect(try await fixture.store.load().isEmpty)
+    }
+
+    /// Terraform deletes a subnet before it changes the group that lists it.
+    @Test func `the subnets of a group can be replaced, unless an instance needs one`() async throws {
+        _ = try await fixture.perform("CreateDBCluster", try await cluster("c"))
+        for subnet in subnets { _ = try await ec2("DeleteSubnet", ["SubnetId": subnet]) }
+        let instance = ServiceFixture.instance("i", "c").with(["AvailabilityZone": "us-east-1a"])
+        #expect(
+            await refusal("CreateDBInstance", ServiceFixture.instance("i", "c")) == "InvalidVPCNetworkStateFault")
+        let new = [try await subnet("10.0.3.0/24", "us-east-1a"), try await subnet("10.0.4.0/24", "us-east-1b")]
+        let changed = try await fixture.perform("ModifyDBSubnetGroup", subnetGroup(new))
+        #expect(changed["DBSubnetGroup"]?["VpcId"] == vpc)
+        _ = try await fixture.perform("CreateDBInstance", instance)
+        #expect(await refusal("DeleteSubnet", ["SubnetId": new[0]]) == "DependencyViolation")
+        _ = try await ec2("DeleteSubnet", ["SubnetId": new[1]])
     }
 
     @Test func `invalid endpoint settings are refused`() async throws {

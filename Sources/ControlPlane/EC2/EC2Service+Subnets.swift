@@ -77,7 +77,7 @@ extension EC2Service {
         try await keeper.update { state in
             let found = try subnet(input, in: state)
             try checkUnused(found.subnet.id, by: state.user(ofSubnet: found.subnet.id))
-            state.vpcs[found.vpc.id]?.subnets.removeAll { $0 == found.subnet }
+            state.remove(found.subnet, from: found.vpc.id)
             return [:]
         }
     }

@@ -51,10 +51,11 @@ extension DesiredState {
     /// The VPC of the given subnets, which must all be in the same one.
     func vpcID(ofSubnets ids: [String]) -> String { ids.first.flatMap(vpc(withSubnet:))?.id ?? VPCRecord.defaultID }
 
-    /// Every resource that references subnets or security groups, with its name for error messages.
+    func vpcID(of group: SubnetGroupRecord) -> String { group.vpc ?? vpcID(ofSubnets: group.subnets.map(\.id)) }
+
+    /// Every resource that names subnets or security groups, other than subnet groups, with its name for errors.
     var vpcMembers: [(name: String, subnets: [String], securityGroups: [String])] {
         var members = clusters.values.map { ("the cluster \($0.id)", [String](), $0.securityGroups) }
-        members += subnetGroups.values.map { ("the DB subnet group \($0.id)", $0.subnets.map(\.id), []) }
         members += proxies.values.map { ("the proxy \($0.id)", $0.subnets, $0.securityGroups) }
         members += proxyEndpoints.values.map { ("the proxy endpoint \($0.id)", $0.subnets, $0.securityGroups) }
         members += vpcEndpoints.values.map { ("the VPC endpoint \($0.id)", $0.subnets, $0.securityGroups) }
@@ -62,11 +63,34 @@ extension DesiredState {
     }
 
     /// Describes a resource in the subnet; nil if the subnet is unused.
-    func user(ofSubnet id: String) -> String? { vpcMembers.first { $0.subnets.contains(id) }?.name }
+    func user(ofSubnet id: String) -> String? {
+        let stranded = subnetGroups.values.flatMap { group in
+            instances(outside: group.without(id)).filter { group.covers($0.zone) }
+        }
+        return vpcMembers.first { $0.subnets.contains(id) }?.name ?? stranded.first.map { "the DB instance \($0.id)" }
+    }
+
+    /// The instances that use the group, but are in a zone where it has no subnet.
+    func instances(outside group: SubnetGroupRecord) -> [InstanceRecord] {
+        clusters.values.filter { $0.subnetGroup == group.id }.flatMap { members(of: $0.id) }
+            .filter { !group.covers($0.zone) }
+    }
+
+    /// As on AWS, a subnet group does not keep its subnets from being deleted.
+    mutating func remove(_ subnet: VPCRecord.Subnet, from vpc: String) {
+        vpcs[vpc]?.subnets.removeAll { $0 == subnet }
+        for group in subnetGroups.values where group.subnets.contains(where: { $0.id == subnet.id }) {
+            subnetGroups[group.id] = group.without(subnet.id)
+            subnetGroups[group.id]?.vpc = vpc
+        }
+    }
 
     /// Describes a resource in the VPC other than its default security group; nil if the VPC is unused.
     func user(of vpc: VPCRecord) -> String? {
         if let subnet = vpc.subnets.first { return "the subnet \(subnet.id)" }
+        if let group = subnetGroups.values.first(where: { $0.vpc == vpc.id }) {
+            return "the DB subnet group \(group.id)"
+        }
         if let group = securityGroups.values.first(where: { $0.vpc == vpc.id && !$0.isDefault }) {
             return "the security group \(group.id)"
         }

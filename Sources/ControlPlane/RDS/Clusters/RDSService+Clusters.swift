@@ -69,7 +69,7 @@ extension RDSService {
         if let name = input.string("DBSubnetGroupName") {
             let group = try subnetGroup(name, in: state)
             cluster.subnetGroup = group.id
-            cluster.vpc = state.vpcID(ofSubnets: group.subnets.map(\.id))
+            cluster.vpc = state.vpcID(of: group)
             cluster.securityGroups = [SecurityGroupRecord.defaultID(of: cluster.vpcID)]
         }
         try change(&cluster, await checkingInsights(input, of: offer.kind))

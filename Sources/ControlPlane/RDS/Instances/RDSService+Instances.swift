@@ -105,6 +105,9 @@ extension RDSService {
     ) throws -> [String] {
         let subnets = state.subnetGroup(cluster.subnetGroup, account)?.subnets.map(\.zone) ?? account.zones
         let zones = account.zones.filter(subnets.contains)
+        guard !zones.isEmpty else {
+            throw fault("InvalidVPCNetworkStateFault", "The subnets of \(cluster.subnetGroup) have been deleted.")
+        }
         guard let wanted = input.string("AvailabilityZone") else {
             let used = Dictionary(grouping: members, by: \.zone).mapValues(\.count)
             return zones.sorted { used[$0] ?? 0 < used[$1] ?? 0 }

@@ -82,26 +82,19 @@ extension RDSService {
         let name = try input.required("DBSubnetGroupName")
         return try await update { state in
             var group = try subnetGroup(name, in: state)
-            let vpc = state.vpcID(ofSubnets: group.subnets.map(\.id))
+            let vpc = state.vpcID(of: group)
             group.subnets = try subnets(input, in: state)
             guard state.vpcID(ofSubnets: group.subnets.map(\.id)) == vpc else {
                 throw AWSError.invalidValue("The new subnets are not in the VPC of the subnet group, \(vpc).")
             }
-            try checkInstances(of: group, in: state)
+            if let left = state.instances(outside: group).first {
+                throw fault(
+                    "SubnetAlreadyInUse",
+                    "The subnet in \(left.zone) cannot be removed: the DB instance \(left.id) is in that zone.")
+            }
             if let text = input.string("DBSubnetGroupDescription") { group.description = text }
             state.subnetGroups[group.id] = group
             return ["DBSubnetGroup": describe(group)]
-        }
-    }
-
-    /// Every zone that has an instance must keep a subnet.
-    private func checkInstances(of group: SubnetGroupRecord, in state: DesiredState) throws(AWSError) {
-        let zones = group.subnets.map(\.zone)
-        for cluster in state.clusters.values where cluster.subnetGroup == group.id {
-            guard let left = state.members(of: cluster.id).first(where: { !zones.contains($0.zone) }) else { continue }
-            throw fault(
-                "SubnetAlreadyInUse",
-                "The subnet in \(left.zone) cannot be removed: the DB instance \(left.id) is in that zone.")
         }
     }
 
@@ -134,7 +127,7 @@ extension RDSService {
     func describe(_ group: SubnetGroupRecord) -> AWSValue {
         [
             "DBSubnetGroupName": .string(group.id), "DBSubnetGroupDescription": .string(group.description),
-            "VpcId": .string(state.vpcID(ofSubnets: group.subnets.map(\.id))), "SubnetGroupStatus": "Complete",
+            "VpcId": .string(state.vpcID(of: group)), "SubnetGroupStatus": "Complete",
             "Subnets": .list(
                 group.subnets.map {
                     [

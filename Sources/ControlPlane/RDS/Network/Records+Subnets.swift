@@ -16,6 +16,8 @@ package struct SubnetGroupRecord: StateRecord {
     package var id: String
     package var description: String
     package var subnets: [Subnet]
+    /// Set once one of its subnets has been deleted, because none may remain to tell the VPC by.
+    package var vpc: String?
     package var tags: [Tag]
 
     package init(id: String, description: String, subnets: [Subnet], tags: [Tag]) {
@@ -23,5 +25,13 @@ package struct SubnetGroupRecord: StateRecord {
         self.description = description
         self.subnets = subnets
         self.tags = tags
+    }
+
+    func covers(_ zone: String) -> Bool { subnets.contains { $0.zone == zone } }
+
+    func without(_ subnet: String) -> Self {
+        var group = self
+        group.subnets.removeAll { $0.id == subnet }
+        return group
     }
 }
