@@ -172,6 +172,7 @@ import Testing
             (["SubnetIds": [subnets[0], twin]], "DuplicateSubnetsInSameZone"),
             (["PolicyDocument": "{}"], "InvalidPolicyDocument"),
             (["IpAddressType": "ipv6"], "InvalidParameterCombination"),
+            (["DnsOptions": ["DnsRecordIpType": "service-defined"]], "InvalidParameterCombination"),
         ]
         for (members, code) in wrong { #expect(await refusal("CreateVpcEndpoint", endpoint.with(members)) == code) }
         #expect(fixture.keeper.state.vpcEndpoints.isEmpty)

@@ -76,7 +76,7 @@ extension EC2Service {
         _ input: Input, isEgress: Bool, _ peer: Traffic.Peer
     ) throws(AWSError) -> Traffic {
         let text = try input.required("IpProtocol").lowercased()
-        let name = protocols[text] ?? text
+        let name = text == "all" ? Traffic.allProtocols : protocols[text] ?? text
         let (from, to) = (input.integer("FromPort"), input.integer("ToPort"))
         var traffic = Traffic(isEgress: isEgress, ipProtocol: name, fromPort: -1, toPort: -1, peer: peer)
         switch name {

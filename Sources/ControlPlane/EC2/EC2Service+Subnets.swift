@@ -109,6 +109,7 @@ extension EC2Service {
                 "availability-zone": zone, "availabilityZone": zone, "availability-zone-id": zoneID,
                 "availabilityZoneId": zoneID, "default-for-az": isDefault, "defaultForAz": isDefault,
                 "cidr-block": range, "cidrBlock": range, "cidr": range, "owner-id": { _ in [account.id] },
+                "map-public-ip-on-launch": { ["\($0.subnet.mapsPublicAddresses)"] },
             ], tags: \.subnet.tags)
         return try page(found.filter(filters.admits), as: "Subnets", input, id: \.subnet.id, describe)
     }
@@ -123,6 +124,10 @@ extension EC2Service {
             "AvailableIpAddressCount": .integer(Int64(max(subnet.range.count - Self.reservedAddresses, 0))),
             "MapPublicIpOnLaunch": .boolean(subnet.mapsPublicAddresses), "AssignIpv6AddressOnCreation": false,
             "Ipv6Native": false, "OwnerId": .string(account.id), "Tags": AWSValue(tags: subnet.tags),
+            "PrivateDnsNameOptionsOnLaunch": [
+                "HostnameType": "ip-name", "EnableResourceNameDnsARecord": false,
+                "EnableResourceNameDnsAAAARecord": false,
+            ],
         ]
     }
 

@@ -37,8 +37,11 @@ extension VPCRecord {
     /// - Parameter addresses: the address range of the region's network; nil if the region uses only loopback
     static func standard(_ account: Account, addresses: AddressRange? = nil) -> VPCRecord {
         let range = addresses ?? .loopback
-        let subnets = account.zones.map { Subnet(id: "subnet-0000000000000000\($0.suffix(1))", zone: $0, range: range) }
-        return VPCRecord(id: defaultID, range: range, subnets: subnets)
+        let subnets = account.zones.map {
+            Subnet(id: "subnet-0000000000000000\($0.suffix(1))", zone: $0, range: range, mapsPublicAddresses: true)
+        }
+        let attributes = ["EnableDnsSupport", "EnableDnsHostnames"]
+        return VPCRecord(id: defaultID, range: range, attributes: attributes, subnets: subnets)
     }
 
     var isDefault: Bool { id == Self.defaultID }

@@ -82,6 +82,7 @@ extension EC2Service {
     private func change(_ record: inout VPCEndpointRecord, _ input: Input) throws(AWSError) {
         try input.refuse(["RouteTableIds", "AddRouteTableIds", "SubnetConfigurations"])
         try input.refuse("IpAddressType", otherThan: "ipv4")
+        try input.structure("DnsOptions")?.refuse("DnsRecordIpType", otherThan: "ipv4")
         record.hasPrivateDNS = input.boolean("PrivateDnsEnabled") ?? record.hasPrivateDNS
         guard let text = input.nonEmpty("PolicyDocument") else { return }
         let invalid = "InvalidPolicyDocument"
