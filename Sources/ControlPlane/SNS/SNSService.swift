@@ -99,6 +99,9 @@ struct SNSService: HandlerService {
         }
     }
 
+    /// Attributes of a topic that can only have their default.
+    private static let fixedAttributes = ["TracingConfig": "PassThrough"]
+
     private func attributes(_ input: Input) throws -> AWSValue {
         let topic = try topic(input, in: keeper.state)
         let pending = topic.subscribers.count { !$0.isConfirmed }
@@ -112,7 +115,7 @@ struct SNSService: HandlerService {
             "SubscriptionsConfirmed": "\(topic.subscribers.count - pending)", "SubscriptionsPending": "\(pending)",
             "SubscriptionsDeleted": "0",
         ]
-        return ["Attributes": .structure(attributes.mapValues(AWSValue.string))]
+        return ["Attributes": .structure(attributes.merging(Self.fixedAttributes) { $1 }.mapValues(AWSValue.string))]
     }
 
     private func setAttribute(_ input: Input) async throws -> AWSValue {
@@ -133,6 +136,7 @@ struct SNSService: HandlerService {
             do throws(IAMPolicy.Invalid) { topic.policy = try IAMPolicy(value, kind: .resource).text } catch {
                 throw invalid("Policy is not valid: \(error)")
             }
+        case _ where Self.fixedAttributes[name] == value: break
         default: try refuse(name, value)
         }
     }
