@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Secrets Manager through boto3: values and their versions, deletion and recovery, and what is refused."""
 
+import string
+
 import botocore.exceptions
 import pytest
 
@@ -119,7 +121,20 @@ def test_invalid_requests_are_refused(api):
     refused("InvalidParameterException", secrets.create_secret, Name="long", SecretString="x" * 65_537)
     refused("InvalidParameterException", secrets.delete_secret, SecretId="none", RecoveryWindowInDays=3)
     refused("ResourceNotFoundException", secrets.rotate_secret, SecretId="none")
-    refused("NotImplemented", secrets.get_random_password)
+    refused("NotImplemented", secrets.delete_resource_policy, SecretId="none")
+
+
+def test_random_passwords(api):
+    generate = api.client("secretsmanager").get_random_password
+    assert len({generate()["RandomPassword"] for _ in range(3)}) == 3
+    assert len(generate()["RandomPassword"]) == 32
+    shortest = generate(PasswordLength=4)["RandomPassword"]
+    for kind in string.ascii_uppercase, string.ascii_lowercase, string.digits, string.punctuation:
+        assert set(shortest) & set(kind)
+    longest = generate(PasswordLength=4096, IncludeSpace=True, ExcludeNumbers=True, ExcludeCharacters='/@"')
+    assert set(longest["RandomPassword"]) == set(string.ascii_letters + string.punctuation + " ") - set('/@"')
+    refused("InvalidParameterException", generate, PasswordLength=3)
+    refused("InvalidParameterException", generate, ExcludeCharacters=string.printable)
 
 
 def test_only_managed_secrets_rotate(api):

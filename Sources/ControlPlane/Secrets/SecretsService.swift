@@ -42,6 +42,7 @@ struct SecretsService: HandlerService {
         "TagResource": { try await $0.retag($1, TagChange(added: $1.tags())) },
         "UntagResource": { try await $0.retag($1, TagChange(removed: Set($1.strings("TagKeys") ?? []))) },
         "GetResourcePolicy": { try $0.policy($1) },
+        "GetRandomPassword": { try $0.randomPassword($1) },
     ]
 
     // MARK: - Creating and modifying
