@@ -96,6 +96,18 @@ def test_a_failed_upgrade_says_why_and_can_be_repeated(region, older, newer):
 
 
 @pytest.mark.long
+def test_slots_that_the_settings_no_longer_allow_do_not_prevent_an_upgrade(region, older, newer):
+    region.down()
+    region.up("--set", "wal_level=logical")
+    with region.connect() as connection:
+        connection.execute("SELECT pg_create_logical_replication_slot('changes', 'pgoutput')")
+    region.down()
+    region.up("--unset", "wal_level", "--set", "max_replication_slots=0")
+    region.command("upgrade", "--to", newer.major)
+    check(region, newer)
+
+
+@pytest.mark.long
 def test_a_rollback_does_not_need_the_step_that_failed(region, older, newer):
     with region.connect() as connection:
         connection.execute("ALTER DATABASE template0 RENAME TO away")
