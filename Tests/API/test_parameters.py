@@ -121,8 +121,9 @@ def test_the_case_of_table_names_is_fixed_at_creation(api):
         ]:
             with pytest.raises(api.rds.exceptions.ClientError, match="lower_case_table_names"):
                 change()
-        with pytest.raises(api.rds.exceptions.ClientError, match="innodb_page_size cannot be changed"):
-            modify(api, name, {"innodb_page_size": "32768"}, "pending-reboot")
+        for size in "innodb_page_size", "aria_block_size":
+            with pytest.raises(api.rds.exceptions.ClientError, match=f"{size} cannot be changed"):
+                modify(api, name, {size: "32768"}, "pending-reboot")
 
 
 def test_a_parameter_is_applied_once_the_engines_files_can_be_written(api):

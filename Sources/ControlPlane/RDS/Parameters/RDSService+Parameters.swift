@@ -202,7 +202,8 @@ extension RDSService {
 
     /// As in Aurora MySQL 3. After a change, the server would not find existing tables, or could not read them.
     private func checkFileFormat(from old: ParameterGroupRecord, to new: ParameterGroupRecord) throws(AWSError) {
-        for (name, standard) in [("lower_case_table_names", "0"), ("innodb_page_size", "16384")]
+        let formats = [("lower_case_table_names", "0"), ("innodb_page_size", "16384"), ("aria_block_size", "8192")]
+        for (name, standard) in formats
         where old.values[name]?.value ?? standard != new.values[name]?.value ?? standard {
             throw .invalidCombination(
                 "The parameter \(name) cannot be changed in a group that is in use. Set it before creating a cluster.")
