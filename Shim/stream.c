@@ -27,6 +27,8 @@ __attribute__((constructor(102))) static void guard_fork(void) { pthread_atfork(
 static ssize_t cookie_read(void *cookie, char *to, size_t length) { return bx_read_plain(((struct cookie *)cookie)->fd, to, length); }
 
 static ssize_t cookie_write(void *cookie, const char *from, size_t length) {
+    // libc does not advance its cached position past a cookie's write, and would count a relative seek from there.
+    ((struct cookie *)cookie)->stream->_offset = -1;
     // The stream takes a short count for an error, so go on until errno says which.
     size_t done = 0;
     while (done < length) {

@@ -409,6 +409,9 @@ int main(int count, char **arguments) {
     MUST(fseek(f, 0, SEEK_CUR) == 0 && fputs("LINE", f) >= 0 && fclose(f) == 0);
     f = fopen("stream", "a");
     MUST(f && fputs("appended\n", f) >= 0 && ftell(f) == 9 + 5000 * 13 + 9 && fclose(f) == 0);
+    f = fopen("stream", "r+");
+    MUST(f && fgetc(f) == 'h' && fseek(f, 4, SEEK_SET) == 0 && fputs("o 44", f) >= 0);
+    MUST(fseek(f, 2, SEEK_CUR) == 0 && ftell(f) == 10 && fclose(f) == 0);
     FAILS(!fopen("stream", "wx"), EEXIST);
     FAILS(!fopen("stream", "w,ccs=UTF-8"), EOPNOTSUPP);
     FAILS(!fopen("nothing", "r"), ENOENT);
