@@ -18,6 +18,10 @@ int io_uring_queue_init_params(unsigned int entries, void *ring, void *parameter
     if (!bx_active()) return bx_real.io_uring_queue_init_params(entries, ring, parameters);
     return -ENOSYS;
 }
+int io_uring_queue_init_mem(unsigned int entries, void *ring, void *parameters, void *memory, size_t size) {
+    if (!bx_active()) return bx_real.io_uring_queue_init_mem(entries, ring, parameters, memory, size);
+    return -ENOSYS;
+}
 
 // ---- Extended attributes. The volume has none, and an access control list also sets the mode, as in `cp -p`.
 

@@ -28,9 +28,11 @@ static void check_native_io_is_refused(void) {
     int (*setup)(int, void *) = dlsym(RTLD_DEFAULT, "io_setup");
     int (*init)(unsigned, void *, unsigned) = dlsym(RTLD_DEFAULT, "io_uring_queue_init");
     int (*init_params)(unsigned, void *, void *) = dlsym(RTLD_DEFAULT, "io_uring_queue_init_params");
+    int (*init_mem)(unsigned, void *, void *, void *, size_t) = dlsym(RTLD_DEFAULT, "io_uring_queue_init_mem");
     MUST(setup && setup(1, page) == -ENOSYS);
     MUST(init && init(1, page, 0) == -ENOSYS);
     MUST(init_params && init_params(1, page, other) == -ENOSYS);
+    MUST(init_mem && init_mem(1, page, other, NULL, 0) == -ENOSYS);
 }
 
 static void *append_many(void *path) {
