@@ -331,3 +331,13 @@ def test_a_clone_repairs_a_layer_that_is_missing_on_one_node(make_region):
     with psycopg.connect(clone(region, "second")) as connection:
         assert connection.execute("SELECT 1").fetchone() == (1,)
     verify(region, "second")
+
+
+@pytest.mark.long
+def test_a_clone_can_leave_out_a_setting_of_its_source(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--set", "work_mem=7MB", "--set", "geqo_effort=7")
+    assert "no saved setting geqo (" in region.command("clone", "spare", "--unset", "geqo", check=False).stderr
+    url = json.loads(region.command("clone", "spare", "--unset", "Work_Mem", "--json").stdout)["url"]
+    with psycopg.connect(url) as connection:
+        assert [connection.execute(f"SHOW {name}").fetchone()[0] for name in ("work_mem", "geqo_effort")] == ["4MB", "7"]

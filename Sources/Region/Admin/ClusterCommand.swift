@@ -95,6 +95,8 @@ package struct ClusterRequest: Codable, Sendable {
     package var allowed: [AddressRange]?
     /// Settings as typed, `name=value`, because the sender may not know the engine.
     package var assignments: [String]?
+    /// Names of the source's settings to leave out, as typed.
+    package var omitted: [String]?
     /// If true, a name that is taken is refused, and the cluster admits its source's clients: the command line
     /// knows no security groups, and the control plane may not be there to apply the default one.
     package var isFromCommandLine: Bool?

@@ -14,6 +14,10 @@ struct NewCluster: ParsableArguments {
             "An engine setting that differs from the source cluster's. Repeatable. Remembered.", valueName: "name=value"
         ))
     var settings: [String] = []
+    @Option(
+        name: .customLong("unset"),
+        help: ArgumentHelp("A setting of the source cluster to leave out. Repeatable.", valueName: "name"))
+    var omitted: [String] = []
 
     private var firstInstance: String { "\(name)-1" }
 
@@ -34,6 +38,7 @@ struct NewCluster: ParsableArguments {
         request.port = port
         request.restore = data
         request.assignments = settings
+        request.omitted = omitted
         request.isFromCommandLine = true
         _ = try target.send(.ensureCluster(request), timeoutSeconds: 3600)
     }

@@ -81,6 +81,12 @@ extension Supervisor {
         }
         let installed = try setup.installed(engine, note.map(\.majorVersion) ?? request.majorVersion)
         let assigned = try Self.settings(request.assignments ?? [], for: engine, installed)
+        var inherited = note?.settings ?? [:]
+        for name in Set((request.omitted ?? []).map(engine.settingName)) {
+            guard inherited.removeValue(forKey: name) != nil else {
+                throw RegionError("the source of \(id) has no saved setting \(name)", remedy: "omit --unset \(name)")
+            }
+        }
         let masterKey = note?.dataKey.masterKey
         try checkKeys([request.masterKey, masterKey])
         // A node replacement covers only the clusters that exist at the time.
@@ -94,7 +100,7 @@ extension Supervisor {
             backupDays: request.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
             allowed: allowed, masterKey: request.masterKey ?? masterKey, origin: content?.backup,
             clone: content?.clone?.volume,
-            settings: (note?.settings ?? [:]).merging(assigned) { $1 })
+            settings: inherited.merging(assigned) { $1 })
         CrashPoint.pass("cluster-inserted")
         return cluster
     }

@@ -99,7 +99,7 @@ extension Supervisor {
         guard lost.isEmpty else {
             throw RegionError(
                 "PostgreSQL \(version) does not have \(lost.joined(separator: ", "))",
-                remedy: "remove that from the settings or parameter groups of \(cluster.id) first")
+                remedy: "remove that from the settings or parameter groups of \(cluster.id), or clone it with --unset")
         }
     }
 
