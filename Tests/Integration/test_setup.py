@@ -112,6 +112,15 @@ def test_what_up_remembers(make_region):
 
 
 @pytest.mark.long
+def test_a_cluster_created_later_gets_the_remembered_restore_window(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--no-demo", "--backup-days", 35)
+    region.down()
+    region.up("--engine", "postgres")
+    assert region.cluster()["backupDays"] == 35
+
+
+@pytest.mark.long
 def test_a_mistyped_state_can_be_corrected(make_region):
     region = make_region(arguments=["--no-demo", "--api-port", free_port()])
     result = region.up("--state", "etcd://127.0.0.1:1", check=False)

@@ -93,6 +93,7 @@ struct RegionSetup {
         servesAtMachines = try Self.servesAtMachines(hosts, metadata)
         try writeInvitations()
         try chooseNodes()
+        if let days = options.backupDays { try metadata.set("backupDays", to: "\(days)") }
         for kind in kinds { try prepareCluster(kind, settings[kind] ?? [], isAlone: kinds.count == 1) }
         try completeInstances()
         try addReaders(to: kinds)
@@ -349,12 +350,13 @@ struct RegionSetup {
         let volume = try newVolume(groupBytes: options.groupBytes ?? RegionDefaults.groupBytes)
         let (random, _) = try keyring.createDataKey(context: "password")
         let password = random.withUnsafeBytes { $0.prefix(12).hexadecimal }
+        let days = try metadata.setting("backupDays").flatMap { Int($0) } ?? RegionDefaults.backupDays
         try metadata.insert(
             ClusterRecord(
                 id: id, engine: kind, volume: volume.id, state: .creating, host: RegionDefaults.host, port: port,
                 superuser: kind.defaultSuperuser,
                 password: try keyring.wrapText(password, context: WrapContext.password(of: id)),
-                backupDays: RegionDefaults.backupDays, majorVersion: try installed(kind, nil).majorVersion),
+                backupDays: days, majorVersion: try installed(kind, nil).majorVersion),
             volume: volume, instance: InstanceRecord(id: "\(id)-1", cluster: id))
         try saveFirstGroup(volume.id)
     }

@@ -115,7 +115,10 @@ extension Up {
         var layout: Layout?
         @Option(
             help: ArgumentHelp(
-                "The size of a protection group in new volumes, such as 64M. Not remembered. Default: 10G.",
+                """
+                The size of a protection group in new volumes, such as 64M. It cannot be changed for the clusters \
+                created by `up`. Not remembered. Default: 10G.
+                """,
                 valueName: "bytes"))
         var groupBytes: ByteCount?
         @Option(
@@ -138,7 +141,7 @@ extension Up {
             help: ArgumentHelp(
                 """
                 How much log a storage process may hold that is not yet written to layers. Above this limit, commits \
-                wait.
+                wait. Not remembered. Default: 64M.
                 """, valueName: "bytes"))
         var journalBytes: ByteCount?
 

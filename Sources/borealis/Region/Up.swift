@@ -17,7 +17,8 @@ struct Up: ParsableCommand {
         discussion:
             """
             In the foreground, ^C shuts the region down cleanly. All data is kept, and the next `up` resumes where \
-            this one left off. Options marked "Remembered" keep their value on later starts.
+            this one left off. Options marked "Remembered" keep their value on later starts. Those under CLUSTERS are \
+            saved with the clusters that run, so a cluster created later does not get them.
             """)
 
     @OptionGroup(title: "Data directory") var region: RegionOptions
