@@ -256,23 +256,18 @@ package struct DataDirectory: Sendable {
 
     /// Like `checkSocketPaths`, for a new instance in an existing region, where only the name can change.
     package func checkName(ofInstance name: String, port: Int) throws {
-        guard let excess = Self.excessBytes(engine: engine(name), port: port) else { return }
+        let excess = -PostgresEngine.socketRoom(in: engine(name), port: port)
+        guard excess > 0 else { return }
         throw RegionError(
             "the name \(name) is too long for Unix sockets in \(path)",
             remedy: "choose a name that is \(excess) characters shorter")
     }
 
     static func checkSocketPath(engine: String, port: Int, under path: String, option: String) throws {
-        guard let excess = excessBytes(engine: engine, port: port) else { return }
+        let excess = -PostgresEngine.socketRoom(in: engine, port: port)
+        guard excess > 0 else { return }
         throw RegionError(
             "the path \(path) is too long for Unix sockets by \(excess) bytes",
             remedy: "choose a shorter one with \(option)")
-    }
-
-    /// Measures PostgreSQL's socket in an engine's directory, which has the longest path of an instance's sockets.
-    /// - Returns: nil if it fits
-    private static func excessBytes(engine: String, port: Int) -> Int? {
-        let longest = PostgresEngine.socket(in: PostgresEngine.socketDirectory(in: engine), port: port).utf8.count
-        return longest > LocalSocket.pathBytesMax ? longest - LocalSocket.pathBytesMax : nil
     }
 }

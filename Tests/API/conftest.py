@@ -116,12 +116,12 @@ class API:
 
 
 @contextlib.contextmanager
-def running(*arguments, layout="compact", group_bytes="64M", starts=True):
+def running(*arguments, layout="compact", group_bytes="64M", starts=True, path_bytes=0):
     """A region whose control plane tests can crash between two steps. Unless it `starts`, `up` must fail."""
     base = pathlib.Path(tempfile.mkdtemp(prefix="bt-", dir=os.environ.get("BOREALIS_TEST_DIR", "/tmp")))
     base.chmod(0o711)
     region = Region(
-        base / "r", layout=layout, arguments=["--api-port", free_port(), "--group-bytes", group_bytes, *arguments])
+        base / "r".ljust(path_bytes - len(f"{base}/"), "r"), layout=layout, arguments=["--api-port", free_port(), "--group-bytes", group_bytes, *arguments])
     crash_file = base / "crash"
     try:
         result = region.up(environment={"BOREALIS_CONTROL_CRASH": str(crash_file)}, check=starts)

@@ -629,3 +629,10 @@ def test_an_accepted_backtrack_waits_for_a_write_quorum():
         api.wait("db_cluster_available", DBClusterIdentifier=name)
         [found] = api.rds.describe_db_cluster_backtracks(DBClusterIdentifier=name)["DBClusterBacktracks"]
         assert found["Status"] == "completed"
+
+
+@pytest.mark.long
+def test_a_long_instance_name_fits_under_the_longest_data_directory():
+    with running("--no-demo", path_bytes=64) as api:
+        name = api.create("aurora-postgresql", "n" * 25)
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")

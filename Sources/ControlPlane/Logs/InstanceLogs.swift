@@ -14,8 +14,13 @@ package struct InstanceLogs: Sendable {
         self.plane = plane
     }
 
+    /// The longest name that a local instance's directory can have, at any port.
+    var nameBytesMax: Int { PostgresEngine.socketRoom(in: engine(of: ""), port: Int(UInt16.max)) }
+
+    private func engine(of name: String) -> String { "\(directory)/\(name)/engine" }
+
     func ask(_ question: LogQuestion, of instance: InstanceRecord) async throws -> InstanceFacts {
-        let engine = "\(directory)/\(instance.planeID)/engine"
+        let engine = engine(of: instance.planeID)
         guard FileManager.default.fileExists(atPath: engine) else {
             return try await plane.inspect(instance.planeID, .logs(question))
         }

@@ -42,13 +42,14 @@ enum ResourceID {
 
 extension DesiredState {
     /// An unused data plane name: the resource's own name, if that is free and short enough for a socket path.
-    func planeID(for name: String, taken: some Sequence<String>) -> String {
-        let taken = Set(taken)
-        let short = String(name.prefix(30))
+    func planeID(for name: String, taken: some Sequence<String>, bytesMax: Int = .max) -> String {
+        // The shortest name that `borealis up` has room for is demo-1. Other machines may have longer paths.
+        let (taken, most) = (Set(taken), min(max(bytesMax, 6), 30))
         // The data plane accepts a volume's id in place of its cluster's name.
-        guard short != name || taken.contains(short) || name.hasPrefix("vol-") else { return name }
+        guard name.count > most || taken.contains(name) || name.hasPrefix("vol-") else { return name }
+        let digits = min(8, most - 2)
         while true {
-            let candidate = "\(short.prefix(22))-\(String(UInt32.random(in: .min ... .max), radix: 16))"
+            let candidate = "\(name.prefix(most - digits - 1))-\(RandomText.hexadecimal(digits))"
             if !taken.contains(candidate) { return candidate }
         }
     }

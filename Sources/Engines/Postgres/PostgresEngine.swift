@@ -53,6 +53,12 @@ package struct PostgresEngine: EngineAdapter {
     package static func socketDirectory(in directory: String) -> String { "\(directory)/run" }
     package static func socket(in directory: String, port: Int) -> String { "\(directory)/.s.PGSQL.\(port)" }
 
+    /// How much longer an engine's directory could be, in bytes; negative if it is too long. PostgreSQL's socket has
+    /// the longest path of an instance's sockets.
+    package static func socketRoom(in directory: String, port: Int) -> Int {
+        LocalSocket.pathBytesMax - socket(in: socketDirectory(in: directory), port: port).utf8.count
+    }
+
     package var demandsTLS: Bool { configuration.forcesTLS }
 
     package var url: String {

@@ -64,9 +64,10 @@ extension RDSService {
                 throw invalidCluster("The DB cluster \(cluster.id) is not available: it is \(cluster.status.rawValue).")
             }
             try checkRoom(for: cluster, members, binaries: offer.binaries, in: state)
+            let planeID = state.planeID(
+                for: id, taken: state.instances.values.map(\.planeID), bytesMax: logs.nameBytesMax)
             var record = InstanceRecord(
-                id: id, planeID: state.planeID(for: id, taken: state.instances.values.map(\.planeID)),
-                cluster: cluster.id, instanceClass: "", offer: offer, account: account)
+                id: id, planeID: planeID, cluster: cluster.id, instanceClass: "", offer: offer, account: account)
             record.status = .creating
             record.tags = try input.tags()
             record.monitoring = cluster.monitoring
