@@ -540,6 +540,15 @@ def test_options_that_would_break_the_machines_are_refused_and_ignored_ones_name
     assert "contains the host at 10.213.0.3" in region.command("up", "--detach", *moved, check=False).stderr
 
 
+@pytest.mark.long
+def test_a_cluster_and_an_engine_never_get_the_same_port(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    region, first = machines.region, machines.port + 4
+    assert "that the machines use" in region.command("clone", "spare", "--port", first, check=False).stderr
+    region.command("clone", "spare", "--port", first + 1)
+    region.command("instance", "add", "--cluster", "demo", "--az", "a", timeout=60)
+
+
 @pytest.mark.parametrize("ignored", [0, 3])
 def test_down_accepts_a_host_that_exits_before_it_replies(make_region, ignored):
     """The test plays the host, because a real one does this only now and then. One that is starting takes no requests."""

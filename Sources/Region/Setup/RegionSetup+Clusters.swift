@@ -21,6 +21,7 @@ extension RegionSetup {
         backupDays: Int, allowed: [AddressRange]?, masterKey: String?, origin: RestoreSource?, clone: VolumeRecord?,
         settings: [String: String]
     ) throws -> ClusterRecord {
+        try checkMachinesLeave(port, remedy: "choose another")
         let volume =
             try clone ?? newVolume(groupBytes: options.groupBytes ?? RegionDefaults.groupBytes, under: masterKey)
         let cluster = ClusterRecord(
@@ -58,7 +59,9 @@ extension RegionSetup {
         guard let machine = machine(ofZone: record.zone) else { return }
         let first = machine.firstEnginePort
         guard record.host != machine.host || record.port ?? 0 < first else { return }
-        let taken = Set(others.filter { $0.host == machine.host }.compactMap(\.port))
+        // A cluster's endpoint may listen at the machine's address too.
+        let taken = try Set(
+            others.filter { $0.host == machine.host }.compactMap(\.port) + metadata.clusters().map(\.port))
         record.host = machine.host
         record.port = (first...first + taken.count).first { !taken.contains($0) }
     }

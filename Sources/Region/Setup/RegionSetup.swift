@@ -405,6 +405,16 @@ struct RegionSetup {
     /// The object store's address: the one last specified, or else a directory beside the storage nodes.
     func backupAddress() throws -> String { try metadata.setting("backups") ?? "\(directory.path)/backups" }
 
+    /// Throws if a cluster's endpoint could not listen on the port, because a machine's own processes do.
+    func checkMachinesLeave(_ port: Int, remedy: String) throws {
+        let engines = try metadata.instances().compactMap(\.port)
+        for machine in [address].compactMap({ $0 }) + hosts.compactMap(\.address) where servesAtMachines {
+            guard (machine.port..<machine.firstEnginePort).contains(port) || engines.contains(port) else { continue }
+            throw RegionError(
+                "port \(port) is among those that the machines use, from \(machine.port) up", remedy: remedy)
+        }
+    }
+
     private func checkPorts() throws {
         let local = try runnableClusters().filter { $0.host == RegionDefaults.host }
         var taken: [Int: String] = [:]
@@ -415,15 +425,8 @@ struct RegionSetup {
                     remedy: "choose another with --port or --mariadb-port")
             }
         }
-        let engines = try metadata.instances().count
-        for machine in [address].compactMap({ $0 }) + hosts.compactMap(\.address) where servesAtMachines {
-            let own = machine.port..<machine.firstEnginePort + engines
-            guard let port = [options.port, options.mariaPort].compactMap({ $0 }).first(where: own.contains) else {
-                continue
-            }
-            throw RegionError(
-                "port \(port) is among those that the machines use, from \(machine.port) up",
-                remedy: "choose another with --port or --mariadb-port")
+        for port in [options.port, options.mariaPort].compactMap({ $0 }) {
+            try checkMachinesLeave(port, remedy: "choose another with --port or --mariadb-port")
         }
         let busy = local.filter { !Ports.claim($0.port) }
         guard busy.isEmpty else {

@@ -280,6 +280,9 @@ extension Up {
             if let takeOverAfter, takeOverAfter.seconds != 0, !(5...600).contains(takeOverAfter.seconds) {
                 throw ValidationError("--take-over-after must be 0, or between 5s and 10m")
             }
+            for machine in [address] + hosts.map(\.address) {
+                try validatePort(machine?.firstEnginePort, "the first engine's port")
+            }
         }
 
         var arguments: [(String, String?)] {
