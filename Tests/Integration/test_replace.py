@@ -153,6 +153,15 @@ def replacing(region, old, new):
             command.kill()
 
 
+@pytest.mark.long
+def test_nodes_that_are_cut_off_do_not_count_as_working(region):
+    region.fault("partition", "c")
+    try:
+        assert "commits would stop" in region.command("volume", "replace", "a1", check=False, timeout=60).stderr
+    finally:
+        region.heal()
+
+
 def test_cancel_a_replacement(region, bank):
     """While the new node cannot be filled, the old one can be reinstated."""
     if region.layout == "compact":

@@ -28,6 +28,7 @@ extension StorageHost {
         state.withLock { state in
             state.directories[node] = path
             state.nodes = (state.nodes + [node]).sorted()
+            if state.isolated.contains(where: { $0.zoneName == node.zoneName }) { state.isolated.insert(node) }
         }
         watchDisk(of: node)
         logger.notice("node added", metadata: ["node": "\(node)", "directory": "\(path)"])

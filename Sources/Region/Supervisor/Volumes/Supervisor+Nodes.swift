@@ -71,17 +71,19 @@ extension Supervisor {
             throw RegionError("too few copies are left to replace \(node)", remedy: remedy)
         }
         let empty = Self.emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
-        let lacking = nodes.filter { $0.state != .up || empty.contains($0.id) }.map(\.id)
+        let lacking = nodes.filter { $0.state != .up || $0.isCutOff || empty.contains($0.id) }.map(\.id)
         let behind = nodes.filter { $0.detail?.groupsBehind ?? 0 > 0 && !lacking.contains($0.id) }.map(\.id)
         let working = nodes.count - lacking.count
         guard working >= Membership.writeQuorum, working - behind.count <= Membership.writeQuorum,
             !(lacking + behind).contains("\(node)")
         else { return }
+        let remedy =
+            behind.isEmpty
+            ? "first start or replace \(lacking.joined(separator: " or "))"
+            : "wait for \(behind.joined(separator: " and ")) to catch up"
         throw RegionError(
             "commits would stop during the replacement, because \(node) is one of only four working nodes",
-            remedy: behind.isEmpty
-                ? "first start or replace \(lacking.joined(separator: " or "))"
-                : "wait for \(behind.joined(separator: " and ")) to catch up")
+            remedy: nodes.partition ?? remedy)
     }
 
     /// The way out if two zones were restored from older copies, so that no node can be replaced. With only one of them
@@ -208,21 +210,36 @@ extension Supervisor {
     /// A short description of a replacement's progress.
     private func progress(of new: NodeRecord, replacing old: NodeID, obstacle: String?) -> String {
         let waiting = (try? pending(new.id, askInstances())) ?? []
-        let trouble = (obstacle ?? replacementTrouble.withLock { $0 }).map { "; \($0)" } ?? ""
+        let isDown = keeper(ofRole: new.role).map { $0.pid == nil } ?? false
+        let absence = isDown ? "the process \(new.role) is not running: start it, or cancel with --undo" : nil
+        let trouble = (obstacle ?? absence ?? replacementTrouble.withLock { $0 }).map { "; \($0)" } ?? ""
         guard !waiting.isEmpty else { return "\(new.id) is replacing \(old)\(trouble)" }
         let more = waiting.count > 4 ? " and \(waiting.count - 4) more" : ""
         return
             "\(new.id) is replacing \(old): waiting for \(waiting.prefix(4).joined(separator: ", "))\(more)\(trouble)"
     }
 
-    /// What to do if so many other members are down that no replacement can proceed.
+    /// What to do if nodes are cut off, or so many other members are down that no replacement can proceed.
     private func missingQuorum(besides old: NodeID) -> String? {
         guard let nodes = try? status().nodes, let members = try? setup.metadata.nodes().filter({ $0.state == .member })
         else { return nil }
+        if let partition = nodes.partition { return partition }
         let down = members.map { "\($0.id)" }.filter { id in !nodes.contains { $0.id == id && $0.state == .up } }
         let isEmpty = Self.emptied(nodes.compactMap(\.detail), of: (try? setup.metadata.clusters()) ?? []).contains(old)
         guard members.count - down.count - (isEmpty ? 1 : 0) < Membership.writeQuorum else { return nil }
         let others = down.filter { $0 != "\(old)" }.joined(separator: " or ")
         return others.isEmpty ? nil : "there is no write quorum: start \(others), on an empty machine if need be"
+    }
+}
+
+extension StatusReport.Node {
+    /// A node that is up has no other reason.
+    fileprivate var isCutOff: Bool { state == .up && detail?.reason != nil }
+}
+
+extension [StatusReport.Node] {
+    /// What to do if some are cut off.
+    fileprivate var partition: String? {
+        first(where: \.isCutOff).map { "zone \($0.az) is cut off: reconnect it with `borealis fault heal`" }
     }
 }
