@@ -496,3 +496,26 @@ def test_crash_with_a_capped_cache(make_region, seed):
     amcheck(region.url)
     with region.connect() as connection:
         assert connection.execute("SELECT count(*), count(DISTINCT body) FROM ballast").fetchone() == (40000, 40000)
+
+
+@pytest.mark.long
+def test_volume_commands_on_a_cluster_that_pauses(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up("--pause-after", "3s")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE t (n int)")
+        epoch = region.cluster()["epoch"]
+    region.wait("it pauses", lambda status: status["clusters"][0]["status"] == "paused")
+    region.command("volume", "detach-cache")
+    assert region.cluster()["epoch"] >= epoch + 2, "one attach to resume, and one without the cache"
+
+    # A long dump waits for its reader, for longer than the cluster may be idle.
+    with region.connect() as connection:
+        connection.execute("DO $$ BEGIN FOR n IN 1..20000 LOOP INSERT INTO t VALUES (n); COMMIT; END LOOP; END $$")
+    line = [region.program, "volume", "dump", "--data", region.directory]
+    with subprocess.Popen(line, stdout=subprocess.PIPE) as dump:
+        assert dump.stdout.readline()
+        with pytest.raises(AssertionError, match="timed out"):
+            region.wait("it pauses", lambda status: status["clusters"][0]["status"] == "paused", 8)
+        assert len(dump.stdout.read()) > 1 << 16, "more than a pipe holds"
+    assert dump.returncode == 0

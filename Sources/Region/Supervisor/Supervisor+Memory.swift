@@ -44,8 +44,13 @@ extension Supervisor {
         var resuming: Set<String> = []
         /// The running backtrack or upgrade, by cluster.
         var exchanging: [String: Turn] = [:]
+        /// How many `borealis volume` commands each cluster's writer is carrying out.
+        var volumeCommands: [String: Int] = [:]
         /// Orders queued until a process accepts them: by role and process id, then by subject.
         var untold: [String: [String: Adoption]] = [:]
+
+        /// Whether a command needs the cluster's writer, which must then not pause.
+        func isNeeded(_ cluster: String) -> Bool { exchanging[cluster] != nil || volumeCommands[cluster] ?? 0 > 0 }
 
         /// For an instance that was stopped on purpose: its absence so far does not count as a failure.
         mutating func excuseAbsence(of instance: String) {

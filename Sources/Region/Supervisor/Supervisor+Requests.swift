@@ -23,14 +23,8 @@ extension Supervisor {
             guard let fault = request.fault else { throw Self.unclear }
             reply.note = try inject(fault)
         case .volume:
-            guard var command = request.volume else { throw Self.unclear }
-            let cluster = try clusterID(typed: command.cluster)
-            command.cluster = cluster
-            if command.action == .detachCache { try checkWriteQuorum(of: cluster, emit: emit) }
-            reply.note = try client(forWriterOf: cluster)
-                .send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
-                    guard emit($0) else { throw RegionError.disconnected }
-                }.note
+            guard let command = request.volume else { throw Self.unclear }
+            return try forward(command, emit: emit)
         case .rotateKeys:
             try checkRotation(emit: emit)
             let version = try setup.keyring.rotate()
@@ -73,6 +67,23 @@ extension Supervisor {
             .resetPassword, .host:
             throw Self.unclear
         }
+        return reply
+    }
+
+    /// Has a cluster's writer carry out a command, during which the cluster does not pause.
+    private func forward(_ command: VolumeCommand, emit: (AdminReply) -> Bool) throws -> AdminReply {
+        var (command, reply) = (command, AdminReply())
+        let cluster = try clusterID(typed: command.cluster)
+        command.cluster = cluster
+        memory.withLock { $0.volumeCommands[cluster, default: 0] += 1 }
+        defer { memory.withLock { $0.volumeCommands[cluster]? -= 1 } }
+        if command.action == .detachCache { try checkWriteQuorum(of: cluster, emit: emit) }
+        let writer = try client(forWriterOf: cluster)
+        // The caller waits for a later epoch, and could not see that of a paused cluster.
+        if command.action == .detachCache { reply.region = try status() }
+        reply.note = try writer.send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
+            guard emit($0) else { throw RegionError.disconnected }
+        }.note
         return reply
     }
 

@@ -93,9 +93,10 @@ extension Volume {
                 return false
             }
             let command = VolumeCommand(.detachCache, cluster: target.cluster)
-            let note = try target.send(AdminRequest(.volume, volume: command)).note ?? "done"
+            let reply = try target.send(AdminRequest(.volume, volume: command))
+            let note = reply.note ?? "done"
             // Until the epoch changes, "available" refers to the old engine. A backtrack restarts the epochs.
-            let epoch = cluster.epoch ?? 0
+            let epoch = reply.region?.clusters.first { $0.id == cluster.id }?.epoch ?? cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in
                 now.status == .available && ((now.epoch ?? 0) > epoch || now.volume != cluster.volume) ? now : nil
             }

@@ -66,7 +66,7 @@ extension Supervisor {
             endpoints: endpoints.map {
                 PausePolicy.Endpoint(waiting: $0.waiting, quietMilliseconds: $0.quietMilliseconds)
             })
-        policy.isNeeded = memory.withLock { $0.exchanging[cluster.id] != nil }
+        policy.isNeeded = memory.withLock { $0.isNeeded(cluster.id) }
         return policy
     }
 
@@ -125,7 +125,7 @@ extension Supervisor {
 
     /// - Returns: false if there have been commands for the cluster meanwhile
     private func decidePause(of cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> Bool {
-        guard try setup.metadata.instances(of: cluster.id) == records,
+        guard try setup.metadata.instances(of: cluster.id) == records, !memory.withLock({ $0.isNeeded(cluster.id) }),
             try setup.metadata.setPaused(true, cluster: cluster.id)
         else { return false }
         logger.notice("pausing an idle cluster", metadata: ["cluster": "\(cluster.id)"])
