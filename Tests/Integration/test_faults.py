@@ -195,6 +195,9 @@ def test_partition_below_quorum(region, bank):
 def test_a_fault_ends_with_the_process_that_holds_it(region, bank):
     bank.may_break = True
     region.fault("kill-node", "b2")
+    if region.layout == "compact":
+        region.fault("kill-az", "a")
+        region.fault("partition-writer")
     kill(next(node["pid"] for node in region.status()["nodes"] if node["id"] == "b1"))
     region.wait("the fault is no longer listed", lambda status: status["faults"] == [], 60)
     region.wait_nodes("up")

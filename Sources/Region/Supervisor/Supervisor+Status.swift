@@ -28,7 +28,7 @@ extension Supervisor {
             nodes: nodes(nodeRecords, answers, clusters: known),
             processes: isBrief ? [] : ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
-            faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks,
+            faults: faultsInForce.entries.map(\.command.text), network: network(), failedDisks: failedDisks,
             staleCopies: setup.copies.troubles.withLock { $0.isEmpty ? nil : $0 })
         if let peers = setup.machineHosts, let address = setup.address {
             (report.supervisor, report.servesAtMachines) = (address.description, setup.servesAtMachines)

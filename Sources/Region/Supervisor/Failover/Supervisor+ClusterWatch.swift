@@ -110,7 +110,7 @@ extension Supervisor {
     private func isMissed(_ record: InstanceRecord) -> Bool {
         guard case .gone(let milliseconds, _) = member(record).sight,
             milliseconds > Self.reminderInterval.inMilliseconds,
-            !faults.withLock({ $0.instancesDown.contains(record.id) }), (try? setup.mayRun(record)) == true
+            !faultsInForce.instancesDown.contains(record.id), (try? setup.mayRun(record)) == true
         else { return false }
         let role = process(of: record.id)
         let hasNone = keeper(ofRole: role) == nil

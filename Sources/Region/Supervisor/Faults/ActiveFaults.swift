@@ -13,14 +13,17 @@ struct ActiveFaults {
     var nodesDown: [String] = []
     var instancesDown: [String] = []
 
-    /// The faults in force, in command-line syntax.
-    func texts(among keepers: [any RoleKeeper]) -> [String] {
-        entries.filter { entry in
+    /// Forgets the faults that a restart has ended.
+    mutating func expire(among keepers: [any RoleKeeper]) {
+        let ended = entries.filter { entry in
             guard let then = entry.pid, let now = keepers.first(where: { $0.role == entry.role })?.pid else {
-                return true
+                return false
             }
-            return then == now
-        }.map(\.command.text)
+            return then != now
+        }
+        entries.removeAll(where: ended.contains)
+        // One process has run them all, and has started them again.
+        if ended.contains(where: { $0.command.kind == .killAZ }) { instancesDown = [] }
     }
 
     func hasKilled(zone: String) -> Bool { entries.contains { $0.command.kind == .killAZ && $0.command.zone == zone } }

@@ -34,12 +34,22 @@ extension Supervisor {
         return note
     }
 
+    var faultsInForce: ActiveFaults {
+        faults.withLock { [keepers] faults in
+            faults.expire(among: keepers)
+            return faults
+        }
+    }
+
     /// Notes a fault that lasts.
     private func record(_ fault: FaultCommand) throws {
         let holder: (any RoleKeeper)?
         switch fault.kind {
         case .heal, .crashWriter, .corrupt, .startNode, .killInstance: return
-        case .killAZ, .freezeWriter, .partitionWriter: holder = nil
+        case .freezeWriter: holder = nil
+        case .killAZ: holder = setup.layout == .zones ? nil : try keeper(ofZone: checked(zone: fault.zone))
+        case .partitionWriter:
+            holder = keeper(ofRole: process(of: try runningWriter(of: clusterID(typed: fault.cluster))))
         case .killNode: holder = try checked(node: fault.node).1
         case .slowDisk, .partition: holder = try keeper(ofZone: checked(zone: fault.zone))
         }

@@ -12,7 +12,7 @@ extension Supervisor {
     ///
     /// - Parameter keyKnown: the storage processes already have the key
     func adopt(_ record: InstanceRecord, keyKnown: Bool = false) throws {
-        guard try setup.mayRun(record), !faults.withLock({ $0.instancesDown.contains(record.id) }),
+        guard try setup.mayRun(record), !faultsInForce.instancesDown.contains(record.id),
             !memory.withLock({ $0.resuming.contains(record.id) })
         else { return }
         // A fenced writer takes new settings as permission to retake its volume, and a successor of this supervisor may
@@ -151,6 +151,6 @@ extension Supervisor {
     /// Whether a zone's machine is unreachable or has a failed disk, or `borealis fault` has killed the zone.
     func isDown(zone: String) -> Bool {
         if let host = hosts[zone], host.contact == nil || host.report?.disk != nil { return true }
-        return faults.withLock { $0.hasKilled(zone: zone) }
+        return faultsInForce.hasKilled(zone: zone)
     }
 }
