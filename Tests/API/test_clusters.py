@@ -636,3 +636,19 @@ def test_a_long_instance_name_fits_under_the_longest_data_directory():
     with running("--no-demo", path_bytes=64) as api:
         name = api.create("aurora-postgresql", "n" * 25)
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+
+
+@pytest.mark.long
+def test_a_cluster_that_is_left_down_keeps_its_names():
+    with running("--no-demo") as api:
+        api.region.down()
+        api.region.command("up", "--detach", "--no-api", "--port", api.region.port)
+        api.region.down()
+        api.region.up()
+        api.wait_answers()
+        with pytest.raises(api.rds.exceptions.DBClusterAlreadyExistsFault):
+            api.create(cluster="demo", wait=False)
+        other = api.create()
+        with pytest.raises(api.rds.exceptions.DBInstanceAlreadyExistsFault):
+            api.rds.create_db_instance(
+                DBInstanceIdentifier="demo-1", DBClusterIdentifier=other, Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")

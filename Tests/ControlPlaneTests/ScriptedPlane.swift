@@ -153,6 +153,8 @@ actor ScriptedPlane: DataPlane {
             number: 1, from: old, to: new, isComplete: true)
     }
 
+    func leftDown() -> (clusters: [String], instances: [String]) { ([], []) }
+
     func observe() async throws -> [ObservedCluster] {
         looks += 1
         if refusesLooks { throw Refusal() }

@@ -93,10 +93,10 @@ package struct RDSService: HandlerService {
     /// The names of what the `borealis` command has created and the reconciler has yet to adopt. A new resource of the
     /// same name would take it over.
     func unadoptedNames() async throws -> (clusters: Set<String>, instances: Set<String>) {
-        let found = try await plane.observe()
+        let (found, hidden) = (try await plane.observe(), try await plane.leftDown())
         return (
-            Set(found.map(\.id)).subtracting(state.clusters.values.map(\.planeID)),
-            Set(found.flatMap(\.instanceIDs)).subtracting(state.instances.values.map(\.planeID))
+            Set(found.map(\.id) + hidden.clusters).subtracting(state.clusters.values.map(\.planeID)),
+            Set(found.flatMap(\.instanceIDs) + hidden.instances).subtracting(state.instances.values.map(\.planeID))
         )
     }
 

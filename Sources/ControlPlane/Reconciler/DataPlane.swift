@@ -10,6 +10,8 @@ package import NetworkModel
 /// be submitted. `observe` reports the outcome.
 package protocol DataPlane: KeyPlane {
     func observe() async throws -> [ObservedCluster]
+    /// The names of what `observe` omits, because the region was started without it.
+    func leftDown() async throws -> (clusters: [String], instances: [String])
     /// In Prometheus' text format.
     func metrics() async throws -> String
     /// The current metrics of clusters, instances and proxies.

@@ -252,6 +252,8 @@ package struct StatusReport: Codable, Sendable {
     package var authorityExpiry: String?
     /// The clusters that do not run because of `--no-demo` or `--engine`; omitted if there are none.
     package var leftDown: [String]?
+    /// Their instances.
+    package var instancesLeftDown: [String]?
     /// The zones that can run no instance now; nil if there are none.
     package var downZones: [String]?
     /// The storage nodes that are known not to work; omitted if the others are a write quorum.

@@ -39,7 +39,10 @@ extension Supervisor {
         let downZones = RegionDefaults.zones.filter(isDown(zone:))
         if !downZones.isEmpty { report.downZones = downZones }
         let leftDown = setup.leftDown(of: known)
-        if !leftDown.isEmpty { report.leftDown = leftDown }
+        if !leftDown.isEmpty {
+            report.leftDown = leftDown
+            report.instancesLeftDown = try leftDown.flatMap(setup.metadata.instances(of:)).map(\.id)
+        }
         if !isBrief { report.nodesNeeded = nodesNeeded(nodeRecords, answers) }
         return report
     }

@@ -23,10 +23,7 @@ struct LocalDataPlane: DataPlane {
     init(socket: String) { client = AdminClient(path: socket) }
 
     func observe() async throws -> [ObservedCluster] {
-        // This runs every second, and the nodes' segments are the largest part of a full report.
-        var request = AdminRequest(.status)
-        request.isBrief = true
-        let report = try await send(request).required(\.region, "status")
+        let report = try await status(isBrief: true)
         let directory = DataDirectory(path: report.directory)
         return report.clusters.compactMap { cluster in
             guard let engine = EngineKind(rawValue: cluster.engine), let host = cluster.host, let port = cluster.port
@@ -69,6 +66,11 @@ struct LocalDataPlane: DataPlane {
         }
     }
 
+    func leftDown() async throws -> (clusters: [String], instances: [String]) {
+        let report = try await status(isBrief: true)
+        return (report.leftDown ?? [], report.instancesLeftDown ?? [])
+    }
+
     func metrics() async throws -> String { try await status().metrics }
 
     func quorumObstacle() async -> String? { (try? await status())?.quorumObstacle?.problem }
@@ -81,8 +83,13 @@ struct LocalDataPlane: DataPlane {
         return try reply.required(\.keys, "keys")
     }
 
-    func status() async throws -> StatusReport {
-        try await send(AdminRequest(.status)).required(\.region, "status")
+    func status() async throws -> StatusReport { try await status(isBrief: false) }
+
+    /// - Parameter isBrief: without the nodes' segments, which are the largest part of a report
+    private func status(isBrief: Bool) async throws -> StatusReport {
+        var request = AdminRequest(.status)
+        request.isBrief = isBrief
+        return try await send(request).required(\.region, "status")
     }
 
     private static func role(of endpoint: StatusReport.Endpoint) -> ObservedCluster.Endpoint.Role {
