@@ -3,6 +3,7 @@
 
 import contextlib
 import signal
+import socket
 import subprocess
 import time
 
@@ -652,3 +653,21 @@ def test_a_cluster_that_is_left_down_keeps_its_names():
         with pytest.raises(api.rds.exceptions.DBInstanceAlreadyExistsFault):
             api.rds.create_db_instance(
                 DBInstanceIdentifier="demo-1", DBClusterIdentifier=other, Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")
+
+
+@pytest.mark.long
+def test_events_say_why_a_cluster_does_not_run():
+    def is_told(cluster, text):
+        return until("an event says why", lambda: any(text in message for message in api.messages(cluster, "db-cluster")), 60)
+    with running() as api, socket.socket() as squatter:
+        api.wait("db_instance_available", DBInstanceIdentifier="demo-1")
+        squatter.bind(("0.0.0.0", port := free_port()))
+        name = api.create(wait=False, Port=port)
+        is_told(name, f"port {port} is in use")
+        squatter.close()
+        api.wait("db_cluster_available", DBClusterIdentifier=name)
+
+        api.region.down()
+        api.region.up("--no-demo")
+        api.wait_answers()
+        is_told("demo", "started with --no-demo")

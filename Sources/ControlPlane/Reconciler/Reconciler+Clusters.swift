@@ -51,6 +51,11 @@ extension Reconciler {
         guard let cluster = state.clusters[id] else { return }
         let members = state.members(of: id)
         let found = observed.first { $0.id == cluster.planeID }
+        if found == nil, ![.creating, .deleting].contains(cluster.status),
+            try await plane.leftDown().clusters.contains(cluster.planeID)
+        {
+            try await noteTrouble(.leftDown, of: cluster)
+        }
         try await tellSettings(of: cluster, members, found)
         try await followActivity(of: cluster, members)
         let isSecondary = keeper.state.isSecondary(cluster, in: account.region)

@@ -114,14 +114,17 @@ package actor Reconciler {
         let now = Timestamp.now.forExpiry
         // Each step loads its own records, because the API may change them while an earlier step waits.
         for id in keeper.state.clusters.keys.sorted() {
-            await attempt("cluster", id) { try await self.step(cluster: id, observed) }
+            let cluster = keeper.state.clusters[id]?.status == .creating ? id : nil
+            await attempt("cluster", id, creatingIn: cluster) { try await self.step(cluster: id, observed) }
         }
         // Oldest first: the first instance of a cluster to reach the data plane becomes the writer.
         for id in keeper.state.instances.values.sorted(by: { $0.isOlder(than: $1) }).map(\.id) {
-            await attempt("instance", id) { try await self.step(instance: id, observed) }
+            let cluster = keeper.state.instances[id].flatMap { $0.status == .creating ? $0.cluster : nil }
+            await attempt("instance", id, creatingIn: cluster) { try await self.step(instance: id, observed) }
         }
         for id in keeper.state.endpoints.keys.sorted() {
-            await attempt("endpoint", id) { try await self.step(endpoint: id, observed) }
+            let cluster = keeper.state.endpoints[id].flatMap { $0.status == .creating ? $0.cluster : nil }
+            await attempt("endpoint", id, creatingIn: cluster) { try await self.step(endpoint: id, observed) }
         }
         for id in keeper.state.proxies.keys.sorted() {
             await attempt("proxy", id) { try await self.step(proxy: id, observed) }
@@ -133,7 +136,11 @@ package actor Reconciler {
     }
 
     /// Runs a step, unless it is backing off after a failure.
-    func attempt(_ kind: String, _ id: String, _ body: () async throws -> Void) async {
+    ///
+    /// - Parameter cluster: that of a resource which is being created. It gets an event if the data plane keeps refusing
+    ///   what the API has accepted, such as a port that another program has.
+    func attempt(_ kind: String, _ id: String, creatingIn cluster: String? = nil, _ body: () async throws -> Void) async
+    {
         let step = "\(kind) \(id)"
         if let rest = resting[step], ContinuousClock.now < rest.end { return }
         do {
@@ -143,6 +150,11 @@ package actor Reconciler {
             let last = resting[step]
             let time = min(Self.restMax, (last?.time ?? Self.busyInterval) * 2)
             resting[step] = (time: time, end: ContinuousClock.now + time, error: "\(error)")
+            if last?.time == Self.restMax, last?.error == "\(error)",
+                let cluster = cluster.flatMap({ keeper.state.clusters[$0] })
+            {
+                try? await noteTrouble(.creationFailed(of: step, "\(error)"), of: cluster)
+            }
             // Log a repeated error only once: an object store may be down for days.
             guard last?.error != "\(error)" else { return }
             logger.warning(

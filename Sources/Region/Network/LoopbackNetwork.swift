@@ -13,8 +13,11 @@ enum LoopbackNetwork: Int {
     ///
     /// - Parameter taken: addresses that are already assigned, with or without a listener
     func choose(for owner: String, region: String, port: Int, except taken: Set<String>) throws -> String {
+        // A listener on all addresses would cost 65,000 attempts.
+        var attemptsLeft = 256
         let host = AddressRange("127.\(rawValue).0.0/16")?.choose(for: owner, region: region, except: taken) {
-            Ports.isFree(port, host: $0)
+            attemptsLeft -= 1
+            return attemptsLeft >= 0 && Ports.isFree(port, host: $0)
         }
         guard let host else {
             throw RegionError("port \(port) is in use on every loopback address", remedy: "choose another port")

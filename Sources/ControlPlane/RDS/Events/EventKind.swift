@@ -131,6 +131,15 @@ struct EventKind: Sendable {
         EventKind("0354", "failure", "The DB cluster cannot be created; the restore will be retried: \(reason)")
     }
 
+    static func creationFailed(of resource: String, _ reason: String) -> EventKind {
+        EventKind("0354", "failure", "The \(resource) cannot be created; it will be retried: \(reason)")
+    }
+
+    /// AWS has no dedicated event for this.
+    static let leftDown = EventKind(
+        "0354", "failure",
+        "The DB cluster is not running, because the region was started with --no-demo or another --engine.")
+
     /// AWS has no dedicated event for this.
     static func detachFailed(_ reason: String) -> EventKind {
         EventKind("0354", "failure", "The DB cluster has left its global cluster but cannot be promoted: \(reason)")
