@@ -119,6 +119,7 @@ import Testing
             "connection_age_seconds: 1.0e+10",
             "connection_age_seconds: is 10000000000.0, but must be from 0 to 1000000000"
         ),
+        ("idle_client_timeout_seconds: 0", "idle_client_timeout_seconds: is 0"),
         ("idle_client_timeout_seconds: .inf", "idle_client_timeout_seconds: is inf"),
         ("idle_client_timeout_seconds: .nan", "idle_client_timeout_seconds: is nan"),
         ("connection_borrow_timeout_seconds: -1", "connection_borrow_timeout_seconds: is -1"),

@@ -92,6 +92,8 @@ extension ProxyConfiguration.File {
     private static let count = Shape.whole(0...1_000_000)
     /// Up to thirty years, which still fits in 64 bits as nanoseconds.
     private static let seconds = Shape.number(0...1e9)
+    /// Zero could be mistaken for no limit, but would disconnect every client.
+    private static let timeout = Shape.number(1...1e9)
 
     private static let address = Shape.mapping([
         ProxyConfiguration.Address.CodingKeys.host: .text, .port: .whole(1...65_535),
@@ -120,7 +122,7 @@ extension ProxyConfiguration.File {
         Pool.CodingKeys.maxConnections: .whole(1...1_000_000), .maxConnectionsPercent: .whole(1...100),
         .targetMaxConnections: .whole(1...1_000_000), .maxIdleConnections: count,
         .maxIdleConnectionsPercent: .whole(0...100), .minConnections: count, .connectionBorrowTimeoutSeconds: seconds,
-        .idleClientTimeoutSeconds: seconds, .connectionAgeSeconds: seconds, .initQuery: .text, .pinOnSequences: .flag,
+        .idleClientTimeoutSeconds: timeout, .connectionAgeSeconds: seconds, .initQuery: .text, .pinOnSequences: .flag,
         .maxReplicaLagSeconds: seconds, .allowLocalInfile: .flag,
         .sessionPinningFilters: .list(.choice(of: Pool.PinningFilter.self)),
     ])
@@ -138,7 +140,7 @@ extension ProxyConfiguration.File {
 
     private static let shape = Shape.mapping([
         CodingKeys.name: .text, .threads: .whole(1...256), .metrics: address, .maxClients: .whole(1...8_000_000),
-        .loginTimeoutSeconds: seconds, .loginsPerSecond: .number(0...1e6), .adminUsers: .list(.text),
+        .loginTimeoutSeconds: timeout, .loginsPerSecond: .number(0...1e6), .adminUsers: .list(.text),
         .proxyID: .whole(ProxyConfiguration.proxyIDs), .peers: .table(address), .groups: .list(group),
         .debugLoggingUntil: .whole(0...Int.max),
     ])
