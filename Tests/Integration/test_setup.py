@@ -112,12 +112,16 @@ def test_what_up_remembers(make_region):
 
 
 @pytest.mark.long
-def test_a_cluster_created_later_gets_the_remembered_restore_window(make_region):
+def test_the_restore_window_applies_to_clusters_created_later_or_left_down(make_region):
     region = make_region(arguments=["--no-api"])
     region.up("--no-demo", "--backup-days", 35)
     region.down()
     region.up("--engine", "postgres")
     assert region.cluster()["backupDays"] == 35
+    for arguments in ["--no-demo", "--backup-days", 7], []:
+        region.down()
+        region.up(*arguments)
+    assert region.cluster()["backupDays"] == 7
 
 
 @pytest.mark.long

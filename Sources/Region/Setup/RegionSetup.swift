@@ -93,7 +93,11 @@ struct RegionSetup {
         servesAtMachines = try Self.servesAtMachines(hosts, metadata)
         try writeInvitations()
         try chooseNodes()
-        if let days = options.backupDays { try metadata.set("backupDays", to: "\(days)") }
+        if let days = options.backupDays {
+            try metadata.set("backupDays", to: "\(days)")
+            // Also for those that stay down, whose backups go on expiring.
+            for cluster in known where !cluster.isManaged { try metadata.setBackupDays(days, cluster: cluster.id) }
+        }
         for kind in kinds { try prepareCluster(kind, settings[kind] ?? [], isAlone: kinds.count == 1) }
         try completeInstances()
         try addReaders(to: kinds)
@@ -322,7 +326,6 @@ struct RegionSetup {
             try metadata.setEngineSetting(name, to: value, cluster: id)
         }
         if let port = port(kind, isAlone) { try metadata.setPort(port, cluster: id) }
-        if let days = options.backupDays { try metadata.setBackupDays(days, cluster: id) }
         if let seconds = options.pauseSeconds {
             try metadata.setPause(after: seconds, cluster: id)
             if seconds == 0 { _ = try metadata.setPaused(false, cluster: id) }
