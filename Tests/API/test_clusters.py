@@ -4,6 +4,7 @@
 import contextlib
 import signal
 import socket
+import sqlite3
 import subprocess
 import time
 
@@ -671,3 +672,19 @@ def test_events_say_why_a_cluster_does_not_run():
         api.region.up("--no-demo")
         api.wait_answers()
         is_told("demo", "started with --no-demo")
+
+
+@pytest.mark.long
+def test_a_cluster_that_is_left_down_stays_down_but_gets_its_retention_period():
+    def backup_days():
+        with contextlib.closing(sqlite3.connect(f"file:{api.region.directory}/metadata.sqlite?mode=ro", uri=True)) as metadata:
+            return metadata.execute("SELECT backupDays FROM cluster").fetchone()[0]
+    with running() as api:
+        api.wait("db_instance_available", DBInstanceIdentifier="demo-1")
+        api.region.down()
+        api.region.up("--no-demo")
+        api.wait_answers()
+        api.rds.modify_db_cluster(DBClusterIdentifier="demo", BackupRetentionPeriod=35, ApplyImmediately=True)
+        until("the data plane has it", lambda: backup_days() == 35, 30)
+        assert api.region.perform("ensureInstance", cluster="demo", instance="demo-1", generation=1)
+        assert api.region.ask({"command": "instances"}, role="storage")["process"]["instances"] == []

@@ -274,6 +274,7 @@ extension RDSService {
         try await checkKey(of: successor)
         // A reseed may have begun since the reconciler last looked.
         let found = try await plane.observe().first { $0.id == successor.planeID }
+        let isDown = try await plane.leftDown().clusters.contains(successor.planeID) || found?.isStopped == true
         return try await update { state in
             guard var current = state.globalClusters[global.id], current.primary != account.region else {
                 throw fault(
@@ -287,6 +288,9 @@ extension RDSService {
                 throw invalidCluster("DB cluster \(target.cluster) is standalone: remove it from \(global.name).")
             }
             try checkHasInstance(target.cluster, in: state)
+            guard !isDown else {
+                throw invalidCluster("DB cluster \(target.cluster) is not running: see `borealis status`.")
+            }
             let isFilled = found?.isFilled != false && state.clusters[target.cluster]?.isUnfilled != true
             guard isFilled || found?.hasFallback == true else {
                 throw invalidCluster("DB cluster \(target.cluster) has no complete copy of the primary cluster.")

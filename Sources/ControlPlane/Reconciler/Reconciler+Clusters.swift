@@ -27,13 +27,7 @@ extension Reconciler {
         } else {
             toldLogins.removeValue(forKey: cluster.planeID)
         }
-        guard found != nil, cluster.status != .creating else { return }
-        // Also during deletion, because retained backups are kept for this long.
-        if cluster.appliedBackupDays ?? 1 != cluster.backupRetentionDays {
-            try await plane.setBackupDays(cluster.backupRetentionDays, of: cluster.planeID)
-            try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
-        }
-        guard cluster.status != .deleting else { return }
+        guard found != nil, ![.creating, .deleting].contains(cluster.status) else { return }
         // A paused member of a global cluster could neither serve replication nor learn of a role change.
         let pauseSeconds = cluster.globalCluster == nil ? cluster.pauseSeconds(with: members) : 0
         if cluster.appliedPauseSeconds ?? 0 != pauseSeconds {
@@ -46,16 +40,26 @@ extension Reconciler {
         }
     }
 
+    private func tellBackupDays(of cluster: ClusterRecord) async throws {
+        guard cluster.appliedBackupDays ?? 1 != cluster.backupRetentionDays else { return }
+        try await plane.setBackupDays(cluster.backupRetentionDays, of: cluster.planeID)
+        try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
+    }
+
     func step(cluster id: String, _ observed: [ObservedCluster]) async throws {
         let state = keeper.state
         guard let cluster = state.clusters[id] else { return }
         let members = state.members(of: id)
         let found = observed.first { $0.id == cluster.planeID }
-        if found == nil, ![.creating, .deleting].contains(cluster.status),
-            try await plane.leftDown().clusters.contains(cluster.planeID)
-        {
+        var isLeftDown = false
+        if found == nil, cluster.status != .creating {
+            isLeftDown = try await plane.leftDown().clusters.contains(cluster.planeID)
+        }
+        if isLeftDown, cluster.status == .available, toldLeftDown.insert(cluster.planeID).inserted {
             try await noteTrouble(.leftDown, of: cluster)
         }
+        // Also while it is down or being deleted, because its backups are kept for this long.
+        if found != nil || isLeftDown, cluster.status != .creating { try await tellBackupDays(of: cluster) }
         try await tellSettings(of: cluster, members, found)
         try await followActivity(of: cluster, members)
         let isSecondary = keeper.state.isSecondary(cluster, in: account.region)

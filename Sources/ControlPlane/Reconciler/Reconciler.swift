@@ -40,6 +40,8 @@ package actor Reconciler {
     var addressed: Set<String> = []
     /// The token logins that this process last sent to the data plane, by the cluster's data plane name.
     var toldLogins: [String: TokenLogins?] = [:]
+    /// The clusters that an event has reported as left down. That changes only when the region restarts.
+    var toldLeftDown: Set<String> = []
     /// When each reader being deleted was last checked for running statements, by name.
     var drainChecks: [String: ContinuousClock.Instant] = [:]
 

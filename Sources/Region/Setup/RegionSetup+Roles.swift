@@ -42,10 +42,10 @@ extension RegionSetup {
         return roles
     }
 
-    /// A reader needs a filled volume. The instances of a paused cluster do not run.
+    /// A reader needs a filled volume. The instances of a cluster that is paused or left down do not run.
     func mayRun(_ record: InstanceRecord) throws -> Bool {
         guard let cluster = try metadata.cluster(record.cluster) else { return false }
-        return !cluster.isPaused && !awaited.contains(cluster.id)
+        return isWanted(cluster) && !cluster.isPaused && !awaited.contains(cluster.id)
             && (cluster.writer == record.id || cluster.state == .available)
     }
 

@@ -55,7 +55,8 @@ extension Supervisor {
     private func ensureCluster(_ request: ClusterRequest, _ content: ClusterContent?) throws -> String {
         let id = request.cluster
         let known = try setup.metadata.cluster(id)
-        guard known == nil || request.isFromCommandLine != true else {
+        let isTaken = try known != nil || setup.metadata.clusters().contains { $0.apiName == id }
+        guard !isTaken || request.isFromCommandLine != true else {
             throw RegionError("cluster \(id) already exists", remedy: "choose another name")
         }
         let cluster = try known ?? makeCluster(request, content)
