@@ -332,3 +332,18 @@ def test_commands_say_why_a_cluster_has_no_writer(own):
     assert not misleading
     region.command("backup", "delete", name)
     own.delete(name)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_a_creation_whose_key_is_disabled_does_not_block_a_replacement(layout):
+    with running("--no-demo", layout=layout) as api:
+        region, kms = api.region, api.client("kms")
+        key = kms.create_key()["KeyMetadata"]["KeyId"]
+        assert region.perform(
+            "ensureCluster", cluster="shop", engine="postgres", port=5432, superuser="app", password=PASSWORD, masterKey=key)
+        kms.disable_key(KeyId=key)
+        assert region.perform("ensureInstance", cluster="shop", instance="shop-1")
+        region.command("volume", "replace", "b2", timeout=60)
+        kms.enable_key(KeyId=key)
+        region.wait_available()

@@ -106,7 +106,9 @@ extension Supervisor {
 
     /// Whether a cluster is being created, but none of its instances runs or is about to.
     private func isStalled(_ cluster: ClusterRecord) -> Bool {
-        cluster.state == .creating && !setup.mayGetWriter(cluster.volume) && cluster.writer.map(hasEnded) == true
+        guard cluster.state == .creating, let writer = cluster.writer else { return false }
+        if setup.keyObstacle(to: cluster) != nil { return heard(of: writer) == nil }
+        return !setup.mayGetWriter(cluster.volume) && hasEnded(writer)
     }
 
     /// Whether every recorded group of a cluster's volume has finished moving to the node.
