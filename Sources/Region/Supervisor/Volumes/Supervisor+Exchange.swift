@@ -77,7 +77,13 @@ extension Supervisor {
         // The cluster cannot be resumed while it is in `pausing`.
         waitUntil { memory.withLock { $0.pausing.insert(id).inserted } }
         do {
-            defer { memory.withLock { _ = $0.pausing.remove(id) } }
+            defer {
+                memory.withLock { memory in
+                    // The downtime is not idle time.
+                    memory.settled[id] = nil
+                    memory.pausing.remove(id)
+                }
+            }
             // If the cluster is already paused, a command that resumes it would deadlock with this thread.
             guard try !self.cluster(id).isPaused else { throw Self.changed(id) }
             let contact = try contactWithWriter(of: cluster)
