@@ -198,6 +198,18 @@ def test_an_opened_copy_neither_archives_nor_subscribes(region):
         assert connection.execute("SHOW max_logical_replication_workers").fetchone() == ("0",)
 
 
+@pytest.mark.long
+def test_an_opened_copy_has_the_writer_s_settings_and_gives_up_if_it_cannot_start(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("instance", "add", "analytics", "--set", "work_mem=77MB")
+    with region.opened() as url, psycopg.connect(url) as connection:
+        assert connection.execute("SHOW work_mem").fetchone() == ("4MB",)
+    with region.connect() as connection:
+        connection.execute("ALTER SYSTEM SET shared_preload_libraries = absent")
+    assert "absent" in region.command("volume", "open", check=False, timeout=60).stderr.splitlines()[-1]
+
+
 def test_a_clone_waits_for_no_standby_and_leaves_subscriptions_to_its_source(region):
     with region.connect() as connection:
         connection.execute("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)")

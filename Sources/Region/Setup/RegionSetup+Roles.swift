@@ -56,12 +56,10 @@ extension RegionSetup {
 
     /// A process that opens a copy-on-write mount of a cluster's volume.
     func mount(_ command: VolumeCommand, role: String) throws -> RoleConfiguration {
-        guard let record = try metadata.instances().first(where: { $0.cluster == command.cluster }),
+        guard let cluster = try metadata.cluster(command.cluster), let record = try metadata.instance(cluster.writer),
             let path = command.directory
         else { throw RegionError.noInstance(in: command.cluster ?? "") }
-        if let cluster = try metadata.cluster(record.cluster), let obstacle = keyObstacle(to: cluster) {
-            throw obstacle
-        }
+        if let obstacle = keyObstacle(to: cluster) { throw obstacle }
         guard try !directory.hasMount(in: path) else {
             throw RegionError("another `volume open` uses \(path)", remedy: "choose another --directory")
         }

@@ -102,11 +102,10 @@ extension Supervisor {
     private func makeMount(_ command: VolumeCommand) throws -> String {
         var command = command
         let id = try clusterID(command.cluster)
-        if command.at == nil,
-            let cluster = try setup.metadata.clusters().first(where: { $0.id == id && $0.state == .available })
-        {
-            command.at = try newestPoint(of: cluster)
-        }
+        let cluster = try cluster(id)
+        // `setup.mount` has the better remedy for a cluster without an instance.
+        if cluster.writer != nil { try cluster.checkIsFilled() }
+        if command.at == nil, cluster.state == .available { command.at = try newestPoint(of: cluster) }
         return try mounts.withLock { [command] number in
             directory.removeKilledMounts()
             number += 1

@@ -164,7 +164,10 @@ extension Volume {
         static let configuration = CommandConfiguration(
             commandName: "open",
             abstract: "Run the engine on a copy-on-write mount of the volume at an LSN, in the foreground.",
-            discussion: "The engine's writes stay local and are discarded on exit. ^C stops it.")
+            discussion: """
+                The engine's writes stay local and are discarded on exit. ^C stops it. The copy has the writer's \
+                settings and version, but the accounts of that LSN: the printed password may be a later one.
+                """)
         @OptionGroup var target: VolumeTarget
         @Option(help: ArgumentHelp("The LSN. Default: the latest durable LSN.", valueName: "lsn")) var at: LSNArgument?
         @Option(help: ArgumentHelp("The port on 127.0.0.1. Default: any free port.", valueName: "port"))
