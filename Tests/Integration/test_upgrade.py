@@ -306,3 +306,19 @@ def test_a_users_transaction_timeout_does_not_end_the_sessions_of_the_instance(m
     wait_all(region, 2)
     for log in region.directory.glob("instances/*/engine/postgres.log"):
         assert "transaction timeout" not in log.read_text()
+
+
+@pytest.mark.long
+def test_commands_say_that_a_cluster_s_version_is_missing(region, older, newer):
+    region.command("clone", "trial")
+    region.command("upgrade", "--cluster", "trial", "--to", newer.major)
+    region.down()
+    region.arguments = ["--no-api", "--pg-bin", older.binaries]
+    region.up()
+    trial = region.status()["clusters"][1]
+    if trial["status"] != "stopped":
+        pytest.skip("the newer version is installed on this machine")
+    for command in ["volume", "stat"], ["instance", "add"]:
+        with pytest.raises(Failed, match="--pg-bin"):
+            region.command(*command, "--cluster", "trial")
+    assert region.status()["clusters"][1]["instances"] == trial["instances"]

@@ -131,9 +131,10 @@ extension Supervisor {
 
     /// The cluster that an operator means, who may go by its name in the API.
     func clusterID(typed name: String?) throws -> String {
-        try ClusterChoice.find(
-            name, among: setup.runnableClusters(), leftDown: setup.leftDown(of: setup.metadata.clusters()), \.id,
-            apiName: \.apiName
-        ).id
+        let known = try setup.metadata.clusters()
+        let cluster = try ClusterChoice.find(
+            name, among: known.filter(setup.isWanted), leftDown: setup.leftDown(of: known), \.id, apiName: \.apiName)
+        if let obstacle = setup.engineObstacle(to: cluster) { throw obstacle }
+        return cluster.id
     }
 }

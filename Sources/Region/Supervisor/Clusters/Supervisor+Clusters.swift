@@ -16,6 +16,7 @@ extension Supervisor {
     /// - Throws: what the operator must do before the cluster's writer can start
     func checkHasWriter(_ cluster: ClusterRecord) throws {
         guard try setup.metadata.instance(cluster.writer)?.isRunning == true else { throw try noWriter(in: cluster.id) }
+        if let obstacle = setup.engineObstacle(to: cluster) { throw obstacle }
         if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
     }
 
