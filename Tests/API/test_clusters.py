@@ -654,6 +654,10 @@ def test_a_cluster_that_is_left_down_keeps_its_names():
         with pytest.raises(api.rds.exceptions.DBInstanceAlreadyExistsFault):
             api.rds.create_db_instance(
                 DBInstanceIdentifier="demo-1", DBClusterIdentifier=other, Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")
+        with pytest.raises(api.rds.exceptions.DBInstanceAlreadyExistsFault):
+            api.rds.modify_db_instance(DBInstanceIdentifier=f"{other}-1", NewDBInstanceIdentifier="demo-1", ApplyImmediately=True)
+        with pytest.raises(api.rds.exceptions.DBClusterAlreadyExistsFault):
+            api.rds.modify_db_cluster(DBClusterIdentifier=other, NewDBClusterIdentifier="demo", ApplyImmediately=True)
 
 
 @pytest.mark.long

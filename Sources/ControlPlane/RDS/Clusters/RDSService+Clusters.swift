@@ -380,6 +380,11 @@ extension RDSService {
     private func modifyCluster(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBClusterIdentifier")
         try input.refuse(Self.unsupported)
+        if let new = input.string("NewDBClusterIdentifier"),
+            try await unadoptedNames().clusters.contains(new.lowercased())
+        {
+            throw clusterExists
+        }
         let input = try await checkingInsights(input, of: cluster(name, in: state).engine)
         return try await update { state in
             var record = try cluster(name, in: state)

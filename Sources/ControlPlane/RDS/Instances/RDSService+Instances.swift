@@ -270,6 +270,7 @@ extension RDSService {
         let engine = try cluster(current.cluster, in: state).engine
         // Policies see it as `rds:DatabaseEngine`.
         try input.refuse("Engine", otherThan: engine.awsName)
+        let unadopted = input.has("NewDBInstanceIdentifier") ? try await unadoptedNames().instances : []
         let input = try await checkingInsights(input, of: engine)
         // A change of class restarts the engine, which needs its key to start again.
         if input.boolean("ApplyImmediately") == true,
@@ -309,7 +310,7 @@ extension RDSService {
             }
             if input.has("NewDBInstanceIdentifier") {
                 let id = try input.identifier("NewDBInstanceIdentifier")
-                guard id == record.id || (try? instance(id, in: state)) == nil else {
+                guard id == record.id || (try? instance(id, in: state)) == nil && !unadopted.contains(id) else {
                     throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
                 }
                 state.instances[record.id] = nil
