@@ -183,3 +183,16 @@ def test_a_manual_takeover_does_not_wait_for_a_cluster_on_the_lost_machine(make_
     successor.down()
     result = successor.command("up", "--detach", "--take-over", "--timeout", 60)
     assert "demo waits for its machine" in result.stderr and "accepts connections" not in result.stdout
+
+
+@pytest.mark.long
+def test_a_successor_does_not_create_a_deleted_cluster_again(make_region):
+    machines = Machines(make_region, "--engine", "postgres", "--take-over-after", "8s")
+    region, rds = machines.region, machines.region.aws()
+    until("the API lists the instance", lambda: rds.describe_db_instances()["DBInstances"])
+    rds.delete_db_instance(DBInstanceIdentifier="demo-1")
+    rds.delete_db_cluster(DBClusterIdentifier="demo", SkipFinalSnapshot=True)
+    region.wait("the cluster is gone", lambda status: not status["clusters"])
+    machines.wait_copies()
+    machines.kill("a")
+    assert machines.find_supervisor().status()["clusters"] == []

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import Foundation
 
 /// A machine's role in a multi-machine region. It can change unattended, so both `up` and `host` start the machine in
@@ -21,8 +22,18 @@ package enum MachineRole: Sendable {
         // Open read-write: a crash may have left a transaction to roll back, or pending migrations.
         let metadata = try MetadataStore(path: directory.metadata)
         guard try !metadata.hosts().isEmpty else { return nil }
-        self = .supervisor(
-            arguments: try metadata.setting(Self.argumentsSetting).map { try MetadataStore.document($0) } ?? [])
+        let saved: [String] = try metadata.setting(Self.argumentsSetting).map { try MetadataStore.document($0) } ?? []
+        let engines = try metadata.clusters().filter { !$0.isManaged }.map(\.engine.rawValue)
+        self = .supervisor(arguments: Self.narrowing(saved, to: engines))
+    }
+
+    /// `--engine` would also create a cluster that has been deleted since, or fail if another one has its name.
+    private static func narrowing(_ arguments: [String], to engines: [String]) -> [String] {
+        guard let place = arguments.dropLast().firstIndex(of: "--engine") else { return arguments }
+        let asked = arguments[place + 1]
+        let left = engines.filter { asked == $0 || asked == EngineChoice.both.rawValue }
+        guard left.count < 2 else { return arguments }
+        return arguments[..<place] + (left.first.map { ["--engine", $0] } ?? ["--no-demo"]) + arguments[(place + 2)...]
     }
 
     /// Whether the invitation is for the address that this supervisor's directory has already, like the one that its
