@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ArgumentParser
+internal import Engines
 internal import Region
 
 /// Options for a new cluster that a command creates from another cluster's data.
@@ -72,7 +73,7 @@ struct NewCluster: ParsableArguments {
         let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
             let cluster = try target.region.clusters().first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }
-            if !settings.isEmpty, cluster.status == .failed, cluster.writer?.endedByItself == true {
+            if !settings.isEmpty, cluster.status == .failed, cluster.reason?.contains(ExitReason.recovery) == true {
                 throw RegionError(
                     "\(name) does not start: \(cluster.progress)",
                     remedy: "if --set is the cause, delete \(name) with the AWS API and run the corrected command")
