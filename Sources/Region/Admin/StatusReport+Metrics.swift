@@ -77,7 +77,7 @@ extension StatusReport {
     /// that are catching up. Nil until its volume is filled.
     package func copiesUp(of cluster: Cluster) -> Int? {
         guard cluster.isFilled != false else { return nil }
-        let working = nodes.compactMap(\.detail).filter { $0.reason == nil }
+        let working = nodes.compactMap(\.detail).filter(\.isWorking)
         let copies = working.copies.filter { $0.segment.volume == cluster.volume }
         return Dictionary(grouping: copies, by: \.segment.group).values
             .map { $0.count { !$0.segment.isBehind } }.min() ?? 0

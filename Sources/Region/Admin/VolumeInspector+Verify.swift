@@ -102,8 +102,7 @@ extension VolumeInspector {
                     return Set(view.wanted(group)).subtracting(there)
                 }
             ).sorted()
-            // Do not wait for nodes that are down or cut off. Only those have a reason.
-            let isHopeless = unread.allSatisfy { node in !view.nodes.contains { $0.node == node && $0.reason == nil } }
+            let isHopeless = unread.allSatisfy { node in !view.nodes.contains { $0.node == node && $0.isWorking } }
             if isHopeless || Date() > deadline { return (view, unread) }
             let names = unread.map(\.description).joined(separator: ", ")
             guard progress("waiting for \(names) to catch up") else { return nil }

@@ -56,8 +56,7 @@ extension Supervisor {
                 // One slow disk can delay the answer of a process whose other nodes work.
                 return keeper(ofRole: record.role).map { $0.pid == nil || isSilent($0) } ?? true
             }
-            // A node that is up has a reason only if it is cut off.
-            return !answer.nodes.contains { $0.node == record.id && $0.state == .up && $0.reason == nil }
+            return !answer.nodes.contains { $0.node == record.id && $0.isWorking }
         }.map(\.id)
         return records.mayHaveWriteQuorum(without: lacking, in: groups) ? nil : lacking.map(\.description)
     }

@@ -55,8 +55,14 @@ package struct NodeStatus: Sendable, Codable {
     /// True if the node is out because it was restored from an older copy, else nil.
     package var isRolledBack: Bool?
 
+    /// Up and reachable. Every other node has a reason.
+    package var isWorking: Bool { reason == nil }
+
+    /// Up, but a fault keeps messages from it.
+    package var isCutOff: Bool { state == .up && !isWorking }
+
     /// How many of its protection groups it has yet to catch up on.
-    package var groupsBehind: Int { reason == nil ? segments.count { $0.isMember && $0.isBehind } : 0 }
+    package var groupsBehind: Int { isWorking ? segments.count { $0.isMember && $0.isBehind } : 0 }
 }
 
 extension [NodeStatus] {

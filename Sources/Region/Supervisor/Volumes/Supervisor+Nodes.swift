@@ -71,7 +71,7 @@ extension Supervisor {
             throw RegionError("too few copies are left to replace \(node)", remedy: remedy)
         }
         let empty = Self.emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
-        let lacking = nodes.filter { $0.state != .up || $0.isCutOff || empty.contains($0.id) }.map(\.id)
+        let lacking = nodes.filter { $0.state != .up || $0.detail?.isCutOff == true || empty.contains($0.id) }.map(\.id)
         let behind = nodes.filter { $0.detail?.groupsBehind ?? 0 > 0 && !lacking.contains($0.id) }.map(\.id)
         let working = nodes.count - lacking.count
         guard working >= Membership.writeQuorum, working - behind.count <= Membership.writeQuorum,
@@ -232,14 +232,11 @@ extension Supervisor {
     }
 }
 
-extension StatusReport.Node {
-    /// A node that is up has no other reason.
-    fileprivate var isCutOff: Bool { state == .up && detail?.reason != nil }
-}
-
 extension [StatusReport.Node] {
     /// What to do if some are cut off.
     fileprivate var partition: String? {
-        first(where: \.isCutOff).map { "zone \($0.az) is cut off: reconnect it with `borealis fault heal`" }
+        first { $0.detail?.isCutOff == true }.map {
+            "zone \($0.az) is cut off: reconnect it with `borealis fault heal`"
+        }
     }
 }
