@@ -127,6 +127,8 @@ package struct AdminReply: Codable, Sendable {
     package var progress: String?
     package var region: StatusReport?
     package var process: ProcessStatus?
+    /// For `detachCache`: the epoch in which the dropped cache was attached.
+    package var epoch: UInt32?
     /// A path, for `mount`.
     package var path: String?
     /// A node's name, for `replaceNode`.

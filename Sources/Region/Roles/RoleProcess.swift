@@ -187,7 +187,7 @@ package final class RoleProcess: Sendable {
             reply.note = try inject(fault)
         case .volume:
             guard let command = request.volume else { throw Self.unclear }
-            reply.note = try perform(command, emit: emit)
+            reply = try perform(command, emit: emit)
         case .replaceNode, .removeNode:
             guard let command = request.node else { throw Self.unclear }
             try changeNodes(request.command, command)
@@ -404,13 +404,16 @@ package final class RoleProcess: Sendable {
         keys.remove(id)
     }
 
-    private func perform(_ command: VolumeCommand, emit: (AdminReply) -> Bool) throws -> String? {
+    private func perform(_ command: VolumeCommand, emit: (AdminReply) -> Bool) throws -> AdminReply {
         guard let instance = instances.first(where: { $0.role.cluster == command.cluster && $0.role.part == .writer })
         else { throw Self.unclear }
+        var reply = AdminReply()
         guard command.action != .detachCache else {
+            reply.epoch = instance.status().driver?.epoch
             instance.dropCache()
-            return
+            reply.note =
                 "the local cache of \(instance.role.id) is dropped; blocks are fetched from storage nodes on demand"
+            return reply
         }
         let inspector = VolumeInspector(
             volume: try RoleConfiguration.volume(instance.role.volume), access: instance.access,
@@ -420,6 +423,6 @@ package final class RoleProcess: Sendable {
         } progress: {
             emit(.progress($0))
         }
-        return nil
+        return reply
     }
 }

@@ -72,19 +72,15 @@ extension Supervisor {
 
     /// Has a cluster's writer carry out a command, during which the cluster does not pause.
     private func forward(_ command: VolumeCommand, emit: (AdminReply) -> Bool) throws -> AdminReply {
-        var (command, reply) = (command, AdminReply())
+        var command = command
         let cluster = try clusterID(typed: command.cluster)
         command.cluster = cluster
         memory.withLock { $0.volumeCommands[cluster, default: 0] += 1 }
         defer { memory.withLock { $0.volumeCommands[cluster]? -= 1 } }
         if command.action == .detachCache { try checkWriteQuorum(of: cluster, emit: emit) }
-        let writer = try client(forWriterOf: cluster)
-        // The caller waits for a later epoch, and could not see that of a paused cluster.
-        if command.action == .detachCache { reply.region = try status() }
-        reply.note = try writer.send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
+        return try client(forWriterOf: cluster).send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
             guard emit($0) else { throw RegionError.disconnected }
-        }.note
-        return reply
+        }
     }
 
     private func fetchActivity(_ request: AdminRequest) throws -> [ActivityBatch]? {

@@ -85,18 +85,12 @@ extension Volume {
         @OptionGroup var target: ClusterTarget
 
         func run() throws {
-            var cluster = try target.find()
-            // A writer whose process is silent for a moment shows as starting, without the epoch to compare with.
-            try waitUntil(timeout: .seconds(5), every: .milliseconds(250)) {
-                if cluster.epoch != nil || cluster.status != .starting { return true }
-                cluster = try target.find()
-                return false
-            }
+            let cluster = try target.find()
             let command = VolumeCommand(.detachCache, cluster: target.cluster)
             let reply = try target.send(AdminRequest(.volume, volume: command))
             let note = reply.note ?? "done"
             // Until the epoch changes, "available" refers to the old engine. A backtrack restarts the epochs.
-            let epoch = reply.region?.clusters.first { $0.id == cluster.id }?.epoch ?? cluster.epoch ?? 0
+            let epoch = reply.epoch ?? cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in
                 now.status == .available && ((now.epoch ?? 0) > epoch || now.volume != cluster.volume) ? now : nil
             }
