@@ -391,7 +391,8 @@ import Testing
         #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.here)
     }
 
-    @Test func `a reseed prevents a failover at once`() async throws {
+    @Test(arguments: [false, true])
+    func `a reseed or a cluster that is down prevents a failover at once`(isDown: Bool) async throws {
         let plane = ScriptedPlane()
         let fixture = try await ServiceFixture(plane: plane)
         var global = try await global(Self.there)
@@ -406,12 +407,12 @@ import Testing
             state.learn([global])
             state.clusters["c"]?.globalCluster = global.id
         }
-        await plane.beginExchange(of: "c")
+        if isDown { await plane.leaveDown("c") } else { await plane.beginExchange(of: "c") }
         let failover: AWSValue = [
             "GlobalClusterIdentifier": "world", "TargetDbClusterIdentifier": "c", "AllowDataLoss": true,
         ]
         await #expect { try await fixture.perform("FailoverGlobalCluster", failover) } throws: {
-            ($0 as? AWSError)?.message.contains("no complete copy") == true
+            ($0 as? AWSError)?.message.contains(isDown ? "is not running" : "no complete copy") == true
         }
     }
 

@@ -58,7 +58,7 @@ import Testing
         _ = try await fixture.perform("StopDBCluster", ["DBClusterIdentifier": "c"])
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
         #expect(fixture.keeper.state.instances["j"]?.status == .stopped)
-        #expect(try await plane.observe().flatMap(\.readers).map(\.isAvailable) == [false])
+        #expect(try await plane.observe().clusters.flatMap(\.readers).map(\.isAvailable) == [false])
     }
 
     @Test(.mustEnd) func `a proxy whose target is swapped between two passes is restarted`() async throws {

@@ -21,6 +21,7 @@ actor ScriptedPlane: DataPlane {
     /// The number of refused failovers.
     private(set) var refusals = 0
     private var obstacle: String?
+    private var leftDown: [String] = []
     private var isLocked = false
     private var sessions: [ActiveSession] = []
     /// The instances whose removal has waited for their activity, which is never delivered.
@@ -144,6 +145,9 @@ actor ScriptedPlane: DataPlane {
     /// Pauses all clusters, as if they were idle.
     func pause() { isPaused = true }
 
+    /// Like `borealis up --no-demo`.
+    func leaveDown(_ cluster: String) { leftDown.append(cluster) }
+
     /// Makes all instances wait for their master key.
     func lock(_ isLocked: Bool) { self.isLocked = isLocked }
 
@@ -153,12 +157,16 @@ actor ScriptedPlane: DataPlane {
             number: 1, from: old, to: new, isComplete: true)
     }
 
-    func leftDown() -> (clusters: [String], instances: [String]) { ([], []) }
-
-    func observe() async throws -> [ObservedCluster] {
+    func observe() async throws -> Observation {
         looks += 1
         if refusesLooks { throw Refusal() }
-        return clusters.values.map { cluster in
+        var observation = Observation(clusters: observedClusters.filter { !leftDown.contains($0.id) })
+        observation.clustersLeftDown = leftDown
+        return observation
+    }
+
+    private var observedClusters: [ObservedCluster] {
+        clusters.values.map { cluster in
             let members = instances.filter { $0.cluster == cluster.id }
             var seen = members.map { spec in
                 let serves = spec.isRunning && obstacle == nil && !isPaused

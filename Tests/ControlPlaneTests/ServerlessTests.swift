@@ -117,7 +117,7 @@ import Testing
         try await make("i")
         try await settle()
         func capacities() async throws -> [String: Double] {
-            let observed = try await plane.observe()
+            let observed = try await plane.observe().clusters
             let readings = fixture.keeper.state.capacities(of: observed)
             return Dictionary(readings.map { ($0.name, $0.value) }) { $1 }
         }

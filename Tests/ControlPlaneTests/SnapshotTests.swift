@@ -247,7 +247,7 @@ import Testing
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
         try await fixture.keeper.update { $0 = older }
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status != .deleting }
-        let left = try await plane.observe().flatMap(\.instanceIDs)
+        let left = try await plane.observe().clusters.flatMap(\.instanceIDs)
         try #require(left == ["i"])
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
     }
@@ -313,7 +313,7 @@ import Testing
         #expect(state.clusters["d"]?.status == .deleting)
         await plane.slowStore(false)
         try await work.value
-        #expect(try await plane.observe().map(\.id).sorted() == ["c", "e"])
+        #expect(try await plane.observe().clusters.map(\.id).sorted() == ["c", "e"])
     }
 
     @Test func `a failing restore raises only one event`() async throws {

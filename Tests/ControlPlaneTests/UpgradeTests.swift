@@ -64,7 +64,7 @@ import Testing
         _ = try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "i"])
         try await fixture.reconcile(plane, for: .milliseconds(300))
         #expect(cluster?.status == .upgrading)
-        #expect(try await (plane.observe().first?.writer?.generation == instance?.generation) == fails)
+        #expect(try await (plane.observe().clusters.first?.writer?.generation == instance?.generation) == fails)
     }
 
     @Test(.mustEnd) func `an upgrade changes the version and the default groups, and needs no reboot`() async throws {

@@ -65,7 +65,7 @@ actor MetricWatch {
     // MARK: - Samples
 
     private func sample(at minute: Int64) async throws {
-        let observed = try await plane.observe()
+        let observed = try await plane.observe().clusters
         let engines = await engineReadings(observed)
         let capacities = keeper.state.capacities(of: observed)
         let readings = try await plane.measure() + load.takeReadings()

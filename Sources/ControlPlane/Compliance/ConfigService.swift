@@ -99,7 +99,8 @@ struct ConfigService: HandlerService {
 
     private func evaluate(_ rules: [ComplianceRule]) async throws -> [Evaluation] {
         var facts = ComplianceRule.Facts(
-            state: keeper.state, observed: try await plane.observe(), keys: try await plane.answer(.describe(nil)).keys,
+            state: keeper.state, observed: try await plane.observe().clusters,
+            keys: try await plane.answer(.describe(nil)).keys,
             trail: trail.log, account: account, now: .now)
         facts.routes = routes.current
         return try await Blocking.run { [facts] in

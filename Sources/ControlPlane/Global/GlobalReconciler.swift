@@ -79,7 +79,7 @@ package actor GlobalReconciler {
         var progress: [String: RegionMessage.Progress] = [:]
         for cluster in members {
             do {
-                let reached = try await step(cluster, observed.first { $0.id == cluster.planeID })
+                let reached = try await step(cluster, observed[cluster.planeID])
                 // A removed member must not erase the progress of its replacement.
                 if let reached, let global = cluster.globalCluster { progress[global] = reached }
                 try await note(cluster, isReplicating: reached?.lagMilliseconds != nil)

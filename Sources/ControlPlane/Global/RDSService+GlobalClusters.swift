@@ -273,8 +273,9 @@ extension RDSService {
         let successor = try cluster(target.cluster, in: state)
         try await checkKey(of: successor)
         // A reseed may have begun since the reconciler last looked.
-        let found = try await plane.observe().first { $0.id == successor.planeID }
-        let isDown = try await plane.leftDown().clusters.contains(successor.planeID) || found?.isStopped == true
+        let observed = try await plane.observe()
+        let found = observed[successor.planeID]
+        let isDown = observed.clustersLeftDown.contains(successor.planeID) || found?.isStopped == true
         return try await update { state in
             guard var current = state.globalClusters[global.id], current.primary != account.region else {
                 throw fault(

@@ -93,10 +93,12 @@ package struct RDSService: HandlerService {
     /// The names of what the `borealis` command has created and the reconciler has yet to adopt. A new resource of the
     /// same name would take it over.
     func unadoptedNames() async throws -> (clusters: Set<String>, instances: Set<String>) {
-        let (found, hidden) = (try await plane.observe(), try await plane.leftDown())
+        let found = try await plane.observe()
+        let clusters = found.clusters.map(\.id) + found.clustersLeftDown
+        let instances = found.clusters.flatMap(\.instanceIDs) + found.instancesLeftDown
         return (
-            Set(found.map(\.id) + hidden.clusters).subtracting(state.clusters.values.map(\.planeID)),
-            Set(found.flatMap(\.instanceIDs) + hidden.instances).subtracting(state.instances.values.map(\.planeID))
+            Set(clusters).subtracting(state.clusters.values.map(\.planeID)),
+            Set(instances).subtracting(state.instances.values.map(\.planeID))
         )
     }
 

@@ -4,14 +4,24 @@ package import Engines
 package import Foundation
 package import NetworkModel
 
+/// What the data plane has at one moment.
+package struct Observation: Sendable {
+    package var clusters: [ObservedCluster]
+    /// The names of what `clusters` omits, because the region was started without it.
+    package var clustersLeftDown: [String] = [], instancesLeftDown: [String] = []
+
+    package init(clusters: [ObservedCluster]) { self.clusters = clusters }
+
+    /// - Parameter id: a cluster's name in the data plane
+    package subscript(id: String) -> ObservedCluster? { clusters.first { $0.id == id } }
+}
+
 /// The control plane's interface to the processes that run volumes and engines.
 ///
 /// Every call is idempotent, returns before the work that it starts has finished, and throws if the request could not
 /// be submitted. `observe` reports the outcome.
 package protocol DataPlane: KeyPlane {
-    func observe() async throws -> [ObservedCluster]
-    /// The names of what `observe` omits, because the region was started without it.
-    func leftDown() async throws -> (clusters: [String], instances: [String])
+    func observe() async throws -> Observation
     /// In Prometheus' text format.
     func metrics() async throws -> String
     /// The current metrics of clusters, instances and proxies.

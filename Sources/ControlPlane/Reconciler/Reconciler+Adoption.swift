@@ -6,17 +6,17 @@ internal import NetworkModel
 /// Clusters that the data plane has, and that the API does not know or mistakes for others.
 extension Reconciler {
     /// Ends the deletions of clusters whose name a newer one has taken, as when the state is an older copy.
-    func forgetReplaced(_ observed: [ObservedCluster]) async throws {
+    func forgetReplaced(_ observed: Observation) async throws {
         for cluster in keeper.state.clusters.values where cluster.status == .deleting {
-            let current = observed.first { $0.id == cluster.planeID }?.incarnation
+            let current = observed[cluster.planeID]?.incarnation
             if let current, let meant = cluster.incarnation, current != meant { try await forget(cluster) }
         }
     }
 
     /// Creates records for clusters that were created outside the API, by `borealis up`.
-    func adopt(_ observed: [ObservedCluster]) async throws {
+    func adopt(_ observed: Observation) async throws {
         let known = Set(keeper.state.clusters.values.map(\.planeID))
-        for found in observed where !known.contains(found.id) {
+        for found in observed.clusters where !known.contains(found.id) {
             guard let offer = offers.offer(found.engine, found.majorVersion) else { continue }
             let records = Self.records(of: found, offer, account)
             try await keeper.update { state in

@@ -13,7 +13,7 @@ extension Reconciler {
         guard backtrack.from != nil else { return goBackAside(cluster, backtrack) }
         guard found?.isInService == true else { return }
         // Look again, because the pass may have observed the cluster before it was rewound.
-        guard try await plane.observe().first(where: { $0.id == cluster.planeID })?.isInService == true else { return }
+        guard try await plane.observe()[cluster.planeID]?.isInService == true else { return }
         try await end(backtrack, of: cluster, .completed)
     }
 

@@ -46,15 +46,12 @@ extension Reconciler {
         try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
     }
 
-    func step(cluster id: String, _ observed: [ObservedCluster]) async throws {
+    func step(cluster id: String, _ observed: Observation) async throws {
         let state = keeper.state
         guard let cluster = state.clusters[id] else { return }
         let members = state.members(of: id)
-        let found = observed.first { $0.id == cluster.planeID }
-        var isLeftDown = false
-        if found == nil, cluster.status != .creating {
-            isLeftDown = try await plane.leftDown().clusters.contains(cluster.planeID)
-        }
+        let found = observed[cluster.planeID]
+        let isLeftDown = observed.clustersLeftDown.contains(cluster.planeID)
         if isLeftDown, cluster.status == .available, toldLeftDown.insert(cluster.planeID).inserted {
             try await noteTrouble(.leftDown, of: cluster)
         }

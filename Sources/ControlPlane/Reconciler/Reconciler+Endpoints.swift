@@ -2,7 +2,7 @@
 
 extension Reconciler {
     /// Advances a custom endpoint by one step.
-    func step(endpoint id: String, _ observed: [ObservedCluster]) async throws {
+    func step(endpoint id: String, _ observed: Observation) async throws {
         let state = keeper.state
         guard let endpoint = state.endpoints[id] else { return }
         guard let cluster = state.clusters[endpoint.cluster] else {
@@ -16,7 +16,7 @@ extension Reconciler {
                 excluded: planeIDs(endpoint.excluded))
             let host = try await plane.ensureEndpoint(spec)
             crash.pass("endpoint-known")
-            let found = observed.first { $0.id == cluster.planeID }?.endpoint(.custom(endpoint.resourceID))
+            let found = observed[cluster.planeID]?.endpoint(.custom(endpoint.resourceID))
             // The endpoint does not listen while the cluster has no running instances.
             let isIdle = keeper.state.members(of: cluster.id).allSatisfy { $0.status == .stopped }
             guard found?.isListening == true || endpoint.status == .modifying || isIdle else { return }

@@ -12,10 +12,10 @@ extension Reconciler {
     private static let graceSecondsMax: Int64 = 180
     private static let graceInterval: Duration = .milliseconds(500)
 
-    func step(instance id: String, _ observed: [ObservedCluster]) async throws {
+    func step(instance id: String, _ observed: Observation) async throws {
         let state = keeper.state
         guard let instance = state.instances[id], let cluster = state.clusters[instance.cluster] else { return }
-        let found = observed.first { $0.id == cluster.planeID }
+        let found = observed[cluster.planeID]
         let apiName: String? = instance.id == instance.planeID ? nil : instance.id
         if let found, found.instanceIDs.contains(instance.planeID), found.instanceAPINames[instance.planeID] != apiName
         {

@@ -11,7 +11,7 @@ extension Reconciler {
     private static let metricsPort = 9127
 
     /// Runs a proxy as configured, with its target's current instances.
-    func step(proxy id: String, _ observed: [ObservedCluster]) async throws {
+    func step(proxy id: String, _ observed: Observation) async throws {
         let state = keeper.state
         guard let proxy = state.proxies[id] else { return }
         guard proxy.status != .deleting else { return try await remove(proxy) }
@@ -23,7 +23,7 @@ extension Reconciler {
         let endpoints = try await addresses(of: state.endpoints(of: proxy), proxy.family)
         guard let spec = try spec(proxy, host: host, endpoints: endpoints, observed) else {
             // The supervisor reports no URL for an instance whose settings it cannot read just now.
-            let found = observed.first { $0.id == state.cluster(of: proxy)?.planeID }
+            let found = state.cluster(of: proxy).flatMap { observed[$0.planeID] }
             if proxy.isSettled, state.endpoints(of: proxy).allSatisfy({ $0.status == .available }),
                 found?.instances.contains(where: { !$0.host.isEmpty && $0.url.isEmpty }) == true
             {
@@ -94,10 +94,10 @@ extension Reconciler {
 
     private func spec(
         _ proxy: ProxyRecord, host: String, endpoints: [(endpoint: ProxyEndpointRecord, host: String)],
-        _ observed: [ObservedCluster]
+        _ observed: Observation
     ) throws -> ProxySpec? {
         let state = keeper.state
-        guard let cluster = state.cluster(of: proxy), let found = observed.first(where: { $0.id == cluster.planeID }),
+        guard let cluster = state.cluster(of: proxy), let found = observed[cluster.planeID],
             let user = found.instances.lazy.compactMap({ URLComponents(string: $0.url) }).first(where: {
                 $0.password != nil
             }),

@@ -112,7 +112,7 @@ package actor Reconciler {
         let observed = try await plane.observe()
         try await forgetReplaced(observed)
         try await adopt(observed)
-        for found in observed { await attempt("observed cluster", found.id) { try await self.follow(found) } }
+        for found in observed.clusters { await attempt("observed cluster", found.id) { try await self.follow(found) } }
         let now = Timestamp.now.forExpiry
         // Each step loads its own records, because the API may change them while an earlier step waits.
         for id in keeper.state.clusters.keys.sorted() {

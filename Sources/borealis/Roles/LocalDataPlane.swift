@@ -22,10 +22,10 @@ struct LocalDataPlane: DataPlane {
 
     init(socket: String) { client = AdminClient(path: socket) }
 
-    func observe() async throws -> [ObservedCluster] {
+    func observe() async throws -> Observation {
         let report = try await status(isBrief: true)
         let directory = DataDirectory(path: report.directory)
-        return report.clusters.compactMap { cluster in
+        let clusters = report.clusters.compactMap { cluster -> ObservedCluster? in
             guard let engine = EngineKind(rawValue: cluster.engine), let host = cluster.host, let port = cluster.port
             else { return nil }
             var writer = cluster.writer.map { Self.observed($0, .writer, directory) }
@@ -64,11 +64,10 @@ struct LocalDataPlane: DataPlane {
             }
             return observed
         }
-    }
-
-    func leftDown() async throws -> (clusters: [String], instances: [String]) {
-        let report = try await status(isBrief: true)
-        return (report.leftDown ?? [], report.instancesLeftDown ?? [])
+        var observation = Observation(clusters: clusters)
+        observation.clustersLeftDown = report.leftDown ?? []
+        observation.instancesLeftDown = report.instancesLeftDown ?? []
+        return observation
     }
 
     func metrics() async throws -> String { try await status().metrics }
