@@ -7,7 +7,6 @@ import contextlib
 import json
 import os
 import signal
-import sqlite3
 import time
 import zlib
 
@@ -215,8 +214,7 @@ def test_a_deleted_instance_hands_over_its_records(api, postgres, key):
                 if reader["id"] == name]
 
     def revision():
-        path = api.region.directory / "metadata.sqlite"
-        with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=30)) as metadata:
+        with api.region.metadata() as metadata:
             return int(metadata.execute("SELECT value FROM setting WHERE name = 'revision'").fetchone()[0])
     with streaming(api, postgres, key) as reader:
         api.rds.create_db_instance(

@@ -4,7 +4,6 @@
 import contextlib
 import signal
 import socket
-import sqlite3
 import subprocess
 import time
 
@@ -681,7 +680,7 @@ def test_events_say_why_a_cluster_does_not_run():
 @pytest.mark.long
 def test_a_cluster_that_is_left_down_stays_down_but_gets_its_retention_period():
     def backup_days():
-        with contextlib.closing(sqlite3.connect(f"file:{api.region.directory}/metadata.sqlite?mode=ro", uri=True)) as metadata:
+        with api.region.metadata() as metadata:
             return metadata.execute("SELECT backupDays FROM cluster").fetchone()[0]
     with running() as api:
         api.wait("db_instance_available", DBInstanceIdentifier="demo-1")

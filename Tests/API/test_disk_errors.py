@@ -4,7 +4,6 @@
 import contextlib
 import itertools
 import random
-import sqlite3
 import time
 
 import botocore.exceptions
@@ -81,7 +80,7 @@ def test_unreadable_metadata_deletes_no_instance():
     with running("--no-demo") as api:
         cluster, tags = api.create(), [{"Key": "a", "Value": "b"}]
         api.rds.add_tags_to_resource(ResourceName=api.instance(f"{cluster}-1")["DBInstanceArn"], Tags=tags)
-        with contextlib.closing(sqlite3.connect(api.region.directory / "metadata.sqlite", isolation_level=None)) as metadata:
+        with api.region.metadata() as metadata:
             metadata.execute("UPDATE instance SET settings = 'x' || settings")
             # Any write makes the supervisor read again.
             api.rds.modify_db_cluster(DBClusterIdentifier=cluster, BackupRetentionPeriod=3, ApplyImmediately=True)

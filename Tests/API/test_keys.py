@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """KMS through boto3, and clusters under keys that their customer rotates, disables and deletes."""
 
-import contextlib
 import datetime
 import json
 import signal
-import sqlite3
 import subprocess
 
 import pytest
@@ -28,7 +26,7 @@ def own():
 
 def sealed(region, cluster):
     """The master key that a cluster's data key is sealed under, and its version."""
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+    with region.metadata() as database:
         text, = database.execute(
             "SELECT dataKey FROM volume WHERE id = (SELECT volume FROM cluster WHERE id = ?)", [cluster]).fetchone()
     wrapped = json.loads(text)

@@ -2,11 +2,9 @@
 """The supervisor and the control plane crash between any two steps of create, failover and delete. The outcome is the
 same, with any state store."""
 
-import contextlib
 import os
 import pathlib
 import shutil
-import sqlite3
 import tempfile
 
 import botocore.exceptions
@@ -86,7 +84,7 @@ def mortal(request):
 
 def volumes(region):
     """Directories of volumes on the storage nodes, and the volumes that the metadata know."""
-    with contextlib.closing(sqlite3.connect(f"file:{region.directory}/metadata.sqlite?mode=ro", uri=True)) as metadata:
+    with region.metadata() as metadata:
         known = [row[0] for row in metadata.execute("SELECT id FROM volume")]
     return sorted({path.name for path in region.directory.glob("storage/*/*/vol-*")}), known
 

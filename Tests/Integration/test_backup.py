@@ -11,7 +11,6 @@ import pathlib
 import re
 import shutil
 import signal
-import sqlite3
 import time
 import urllib.parse
 
@@ -251,7 +250,7 @@ def test_a_clock_that_was_set_back(make_region):
     region.command("backup", "create", "before")
     region.down()
     # Only the backups of a volume from an older version can be edited.
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as metadata, metadata:
+    with region.metadata() as metadata:
         metadata.execute("UPDATE volume SET hasUnsignedBackups = 1")
     for file in (region.directory / "backups").glob("vol-*/points/*.json"):
         point = json.loads(file.read_text())
@@ -278,7 +277,7 @@ def test_a_crash_with_no_subsequent_writer(make_region, way):
     committer.wait(50)
     region.crash()
     committer.stop()
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database, database:
+    with region.metadata() as database:
         database.execute("UPDATE instance SET isRunning = 0")
     region.command("up", "--detach", "--no-api")
     with contextlib.ExitStack() as stack:
@@ -375,7 +374,7 @@ def test_backtrack_from_a_backup(make_region, layout):
     region.command("backup", "create", "after")
     region.command("backtrack", "--cluster", "demo", "--to", then)
     # Simulate a day passing, after which the nodes release the cluster's old data.
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", timeout=60)) as metadata, metadata:
+    with region.metadata() as metadata:
         metadata.execute("UPDATE volume SET isRemoved = 1 WHERE id IN (SELECT volume FROM backtrack)")
     with region.connect() as connection:
         connection.execute("INSERT INTO kept VALUES (2)")
@@ -651,7 +650,7 @@ def test_no_snapshot_is_taken_from_a_zone_that_lacks_the_last_commits(make_regio
     with region.connect() as connection:
         connection.execute("CREATE TABLE last AS SELECT 1")
     region.crash()
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database, database:
+    with region.metadata() as database:
         database.execute("UPDATE instance SET isRunning = 0")
     # Keeps zones a and b from starting, so that c cannot catch up.
     with contextlib.ExitStack() as stack:

@@ -11,7 +11,6 @@ import re
 import select
 import shutil
 import socket
-import sqlite3
 import subprocess
 import threading
 import time
@@ -376,7 +375,7 @@ def test_a_backtrack_that_does_not_fit_leaves_the_cluster_running(make_region):
         region.command("backup", "create", "after")
         region.command("backtrack", "--to", then)
         # Simulate a day passing, after which the nodes release the cluster's old data.
-        with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", timeout=60)) as metadata, metadata:
+        with region.metadata() as metadata:
             metadata.execute("UPDATE volume SET isRemoved = 1 WHERE id IN (SELECT volume FROM backtrack)")
         disk.shrink(free=600 << 20)
         with region.connect() as connection:

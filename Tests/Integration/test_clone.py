@@ -6,7 +6,6 @@ import concurrent.futures
 import contextlib
 import json
 import signal
-import sqlite3
 
 import psycopg
 import pytest
@@ -38,7 +37,7 @@ def clone(region, name, source="demo"):
 
 def strays(region):
     """Volumes that belong to no cluster, in the metadata or on the nodes' disks."""
-    with contextlib.closing(sqlite3.connect(f"file:{region.directory}/metadata.sqlite?mode=ro", uri=True)) as database:
+    with region.metadata() as database:
         known = {volume for volume, in database.execute("SELECT id FROM volume")}
         used = {volume for volume, in database.execute("SELECT volume FROM cluster")}
     return (known | {path.name for path in region.directory.glob("storage/*/??/vol-*")}) - used
@@ -236,7 +235,7 @@ def test_a_supervisor_crash_during_a_backtrack(region, step, count):
 
 
 def is_paused(region):
-    with contextlib.closing(sqlite3.connect(f"file:{region.directory}/metadata.sqlite?mode=ro", uri=True)) as database:
+    with region.metadata() as database:
         return database.execute("SELECT isPaused FROM cluster WHERE id = 'demo'").fetchone() == (1,)
 
 

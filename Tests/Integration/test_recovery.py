@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Recovering a lost region: the likely mistakes are harmless, or get an error whose remedy works."""
 
-import contextlib
 import json
 import re
 import shutil
-import sqlite3
 
 import psycopg
 import pytest
@@ -75,7 +73,7 @@ def test_an_interrupted_first_start_does_not_hide_the_lost_cluster(old, make_reg
     region.up()
     region.down()
     # As if it had been killed just after creating the metadata.
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as metadata, metadata:
+    with region.metadata() as metadata:
         assert metadata.execute("DELETE FROM setting WHERE name = 'clustersRemoved'").rowcount == 1
     region.up()
     check_restore(region, "new", "--cluster", "demo")

@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Files of the data directory disappear under a running region."""
 
-import contextlib
 import json
 import pathlib
 import re
 import shutil
 import signal
-import sqlite3
 import subprocess
 
 import psycopg
@@ -145,7 +143,7 @@ def test_an_unreadable_milestone_does_not_replace_a_filled_volume(make_region):
         connection.execute("CREATE TABLE kept AS SELECT 1")
     region.down()
     # As if the supervisor had died before it recorded the creation.
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database, database:
+    with region.metadata() as database:
         database.execute("UPDATE cluster SET state = 'creating'")
     milestone = region.directory / "instances/demo-1/volume-filled"
     kept = milestone.rename(milestone.with_suffix(".kept"))

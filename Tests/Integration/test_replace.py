@@ -5,7 +5,6 @@ import contextlib
 import json
 import shutil
 import signal
-import sqlite3
 import subprocess
 import time
 
@@ -53,7 +52,7 @@ def stat(region):
 
 def recorded_groups(region):
     """What the metadata says of each group: its number and its sets."""
-    with sqlite3.connect(f"file:{region.directory}/metadata.sqlite?mode=ro", uri=True) as database:
+    with region.metadata() as database:
         rows = database.execute(
             "SELECT number, sets FROM protectionGroup WHERE volume = (SELECT volume FROM cluster) ORDER BY number")
         return {number: json.loads(sets) for number, sets in rows}

@@ -8,7 +8,6 @@ import pathlib
 import pwd
 import shutil
 import socket
-import sqlite3
 import subprocess
 import sys
 
@@ -44,14 +43,14 @@ def test_port_in_use(make_region):
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         refuse(region, "--detach", "--port", taken.getsockname()[1], says=["in use", "--port"])
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+    with region.metadata() as database:
         assert database.execute("SELECT port FROM cluster").fetchall() == [], "a refused port is not remembered"
 
 
 @pytest.mark.long
 def test_a_refused_start_changes_nothing(make_region):
     def metadata():
-        with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+        with region.metadata() as database:
             return list(database.iterdump())
     region = make_region()
     region.up("--backup-days", 35)
@@ -314,9 +313,8 @@ def test_newer_metadata(make_region):
     region = make_region()
     region.command("up", "--detach", "--no-demo")
     region.down()
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+    with region.metadata() as database:
         database.execute("INSERT INTO grdb_migrations VALUES ('from the future')")
-        database.commit()
     refuse(region, "--detach", says=["metadata.sqlite", "newer"])
 
 
@@ -324,7 +322,7 @@ def test_damaged_metadata(make_region):
     region = make_region()
     region.command("up", "--detach", "--no-demo")
     region.down()
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+    with region.metadata() as database:
         [page] = database.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'volume'").fetchone()
     with open(region.directory / "metadata.sqlite", "r+b") as file:
         os.pwrite(file.fileno(), bytes(4096), (page - 1) * 4096)

@@ -2,8 +2,6 @@
 """Clusters that are restored, cloned or backtracked while a zone is down, and get their last two copies later."""
 
 import concurrent.futures
-import contextlib
-import sqlite3
 
 import psycopg
 import pytest
@@ -141,7 +139,7 @@ def test_one_of_the_four_copies_is_lost(make_region, layout, has_writer):
 def test_a_stalled_creation_with_vacancies_gets_the_new_node(make_region):
     region = restored_without_zone_c(make_region, "compact")
     volume = copy(region)["volume"]
-    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", isolation_level=None)) as database:
+    with region.metadata() as database:
         until("the vacancies are recorded", lambda: database.execute(
             "SELECT 1 FROM protectionGroup WHERE volume = ? AND number = 0 AND sets NOT LIKE '%c1%'", [volume]).fetchall())
         set_running(region, False)

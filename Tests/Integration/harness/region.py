@@ -15,6 +15,7 @@ import re
 import shutil
 import signal
 import socket
+import sqlite3
 import subprocess
 import tempfile
 import time
@@ -198,6 +199,13 @@ class Region:
             client.sendall(json.dumps(request).encode() + b"\n")
             with client.makefile() as answers:
                 return json.loads(answers.readline())
+
+    @contextlib.contextmanager
+    def metadata(self):
+        """The supervisor's database. Each statement is its own transaction."""
+        address = f"file:{self.directory}/metadata.sqlite?mode=rw"
+        with contextlib.closing(sqlite3.connect(address, uri=True, timeout=DEADLINE, isolation_level=None)) as database:
+            yield database
 
     def perform(self, action, **fields):
         """Sends a cluster command as the control plane does. Returns whether it was carried out."""

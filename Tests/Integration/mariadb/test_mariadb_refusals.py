@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Unusable setups are refused with a reason: missing programs, or files from a newer server or another engine."""
 
-import sqlite3
 
 import pytest
 
@@ -100,10 +99,9 @@ def test_files_of_another_engine_are_refused(make_maria):
     region.arguments = []
     region.up("--engine", "postgres")
     region.down()
-    with sqlite3.connect(region.directory / "metadata.sqlite") as metadata:
+    with region.metadata() as metadata:
         [(table,)] = metadata.execute("SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE 'cluster%'").fetchall()
         metadata.execute(f"UPDATE {table} SET engine = 'mariadb', majorVersion = NULL")
-    metadata.close()
     result = region.command("up", "--detach", "--timeout", "10", check=False)
     assert result.returncode != 0
     region.wait_reason("is not a data directory of MariaDB")
