@@ -235,6 +235,19 @@ def test_idle_clients_survive_a_restart(maria_pair):
         assert (one(c, "SELECT @n"), one(c, f"SELECT @@{variable}")) == (i, i + 1000)
 
 
+def test_the_replica_serves_reads_while_there_is_no_writer(maria_pair):
+    reader = maria_pair.connect(port=maria_pair.reader_port, read_timeout=10)
+    maria_pair.wait_for_replica()
+    maria_pair.primary.stop(hard=True)
+    with maria_pair.replica.connect() as direct, direct.cursor() as cursor:
+        def checks():
+            cursor.execute("SHOW GLOBAL STATUS WHERE Variable_name RLIKE '^Com_show_(slave|replica)_status$'")
+            return max(int(count) for _, count in cursor.fetchall())
+        before = checks()
+        assert until(lambda: checks() > before + 5, 20)
+    assert one(reader, "SELECT @@read_only") == 1
+
+
 def test_failover_to_the_replica(maria_pair):
     with maria_pair.connect() as c:
         run(c, "CREATE TABLE f (x int)")

@@ -232,20 +232,23 @@ extension MySQLBackendConnection {
     var topologyAnswer: TopologyAnswer? {
         guard let session else { return nil }
         var variables: [String: String] = [:]
-        var lag = 0.0
+        var (lag, isCutOff) = (0.0, false)
+        let columns = Array(session.internalColumns.dropFirst(2))
         for row in session.internalRows {
             if row.count == 2, let name = row[0] {
                 variables[name] = row[1] ?? ""
-            } else if let column = session.internalColumns.dropFirst(2).firstIndex(where: {
-                $0 == "Seconds_Behind_Master" || $0 == "Seconds_Behind_Source"
-            }), column - 2 < row.count {
-                // NULL means that replication is not running.
-                lag = max(lag, row[column - 2].flatMap { Double($0) } ?? 1e9)
+                continue
             }
+            let status = zip(columns, row)
+            guard let (_, behind) = status.first(where: { $0.0.hasPrefix("Seconds_Behind_") }) else { continue }
+            // NULL means that replication is not running.
+            lag = max(lag, behind.flatMap { Double($0) } ?? 1e9)
+            let applier = status.first { $0.0.hasSuffix("_SQL_Running_State") }?.1
+            if behind == nil, applier?.contains("has read all relay log") == true { isCutOff = true }
         }
         guard let readOnly = variables["read_only"] else { return nil }
         let generation = (variables["gtid_current_pos"] ?? "").split(separator: ",")
             .compactMap { $0.split(separator: "-").last.flatMap { Int($0) } }.reduce(0, &+)
-        return TopologyAnswer(isWriter: readOnly == "OFF", lagSeconds: lag, generation: generation)
+        return TopologyAnswer(isWriter: readOnly == "OFF", lagSeconds: lag, generation: generation, isCutOff: isCutOff)
     }
 }
