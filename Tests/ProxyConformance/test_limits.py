@@ -123,6 +123,37 @@ def test_a_copy_that_stalls_is_disconnected_but_a_slow_one_is_not(limited):
         assert cluster.none_borrowed()
 
 
+def message(kind, body=b""):
+    return kind + (len(body) + 4).to_bytes(4, "big") + body
+
+
+def executing(text):
+    """Parse, Bind and Execute."""
+    return message(b"P", b"\0" + text + bytes(3)) + message(b"B", bytes(8)) + message(b"E", bytes(5))
+
+
+@pytest.mark.parametrize(
+    "sent", [executing(b"SELECT 1"), message(b"Q", b"SELECT 1" + b" " * (1 << 20))[:-1]], ids=["batch", "long query"])
+def test_a_client_that_stalls_within_a_request_is_disconnected(limited, sent):
+    cluster = limited(pool="idle_client_timeout_seconds: 1, ")
+    with contextlib.closing(cluster.connect()) as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:
+        raw.settimeout(10)
+        raw.sendall(sent)
+        assert until(lambda: not [x for x in cluster.show("clients") if x["user"] == "app"], 10)
+        assert cluster.none_borrowed()
+
+
+def test_a_client_that_has_sent_a_flush_is_not_idle(limited):
+    cluster = limited(pool="idle_client_timeout_seconds: 1, ")
+    with contextlib.closing(cluster.connect()) as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:
+        raw.settimeout(10)
+        raw.sendall(executing(b"SELECT pg_sleep(3)") + message(b"H"))
+        answer = b""
+        while b"SELECT 1" not in answer:
+            assert (got := raw.recv(1000)), answer
+            answer += got
+
+
 def test_a_client_that_stops_reading_is_disconnected_but_a_slow_one_is_not(limited):
     cluster = limited(pool="idle_client_timeout_seconds: 3, ")
     with cluster.connect() as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:

@@ -32,10 +32,10 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     override var cancelSecret: [UInt8] { secret }
     var isPinned: Bool { session?.isPinned ?? false }
     override var isInTransaction: Bool { session?.isInTransaction ?? false }
-    /// During `COPY FROM STDIN` it is the client's turn, unless the server is behind.
+    /// A server that is behind with reading does not wait for the client yet.
     override var owesAnswer: Bool {
         guard let backend, let state = backend.session else { return false }
-        return !state.isQuiet && !(state.copyIn && backend.isWritable)
+        return !state.isQuiet && !(state.awaitsClient && backend.isWritable)
     }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {

@@ -20,6 +20,8 @@ public struct Expectation {
     public var swallowed: Bool
     /// A query that was too long to classify, so that only its command tags tell what it did.
     var isUnread = false
+    /// The client has sent a Flush after it.
+    var isFlushed = false
     public var detail: ExpectationDetail?
 
     /// The response ends with ReadyForQuery.

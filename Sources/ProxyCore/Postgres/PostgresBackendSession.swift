@@ -101,6 +101,12 @@ public final class PostgresBackendSession {
     /// No response is outstanding and no message is partially received.
     public var isQuiet: Bool { queue.isEmpty && carry.isEmpty }
 
+    /// The server cannot go on without the client: it reads COPY data or half a message, or holds its responses back
+    /// until a Sync or a Flush.
+    public var awaitsClient: Bool {
+        copyIn || client?.bodyRemaining ?? 0 > 0 || !isFlushing && !queue.contains { $0.endsBatch || $0.isFlushed }
+    }
+
     /// The client has been sent the beginning of a message.
     var isMidMessage: Bool { carry.bodyRemaining > 0 && !carry.bodySwallowed }
 
@@ -128,6 +134,10 @@ public final class PostgresBackendSession {
     func expectSync() {
         expect(Expectation(.sync))
         if unnamedParsing == .inOpenBatch { unnamedParsing = .inUnansweredBatch }
+    }
+
+    func noteFlush() {
+        if !queue.isEmpty { queue[queue.index(before: queue.endIndex)].isFlushed = true }
     }
 
     /// Whether a request that is sent now is sure to find this unnamed statement, unless it is skipped.

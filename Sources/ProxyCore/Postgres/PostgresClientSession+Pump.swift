@@ -148,6 +148,7 @@ extension PostgresClientSession {
         case FrontendMessage.flush:
             // The server would fail, and ignore even the next client's queries until it gets a Sync.
             guard header.total == 5 else { throw .badLength(kind: header.kind, length: header.total) }
+            backend.noteFlush()
             pass(limit, &turn)
         case FrontendMessage.terminate:
             terminated = true
