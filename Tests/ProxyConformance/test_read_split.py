@@ -402,3 +402,13 @@ def test_clients_that_leave_while_the_proxy_asks_about_them_share_backends(pair,
                 raw.shutdown(socket.SHUT_RDWR)
             c.close()
     assert len(backends) < 15
+
+
+def test_a_limit_per_target_grows_with_the_readers(failover_cluster):
+    cluster = failover_cluster
+    second = cluster.add_standby("second")
+    text = cluster.config.read_text().replace("max_connections: 4", "target_max_connections: 2")
+    cluster.reconfigure(text.replace("    targets:\n", f"    targets:\n      - {{host: 127.0.0.1, port: {second.port}}}\n"))
+    assert until(lambda: len(cluster.show("targets")) == 3, 20)
+    clients = [cluster.connect(port=cluster.reader_port, autocommit=False) for _ in range(4)]
+    assert sorted(map(port_of, clients)) == sorted([cluster.standby.port, second.port] * 2)

@@ -67,24 +67,27 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     init(key: PoolKey, group: GroupContext) {
         self.key = key
         self.group = group
-        machine = PoolMachine(limits: Self.limits(group.configuration.pool))
+        machine = PoolMachine(limits: PoolMachine.Limits())
         initQuery = group.configuration.pool.initQuery
         budgetKey = "\(key.role.rawValue) \(key.credentials.user) \(key.database)\(key.isSplit ? " split" : "")"
+        updateLimits()
     }
 
     deinit { if knowsReaders { readers.clients -= 1 } }
 
-    private static func limits(_ settings: ProxyConfiguration.PoolSettings) -> PoolMachine.Limits {
-        var limits = PoolMachine.Limits()
-        limits.connections = settings.maxConnections
-        limits.idleConnections = settings.maxIdleConnections
-        limits.age = settings.connectionAge.nanosecondsCount
-        limits.borrowTimeout = settings.borrowTimeout.nanosecondsCount
-        return limits
+    private var isLimitedPerTarget: Bool { group.configuration.pool.maxConnectionsOfTarget != .max }
+
+    private func updateLimits() {
+        let settings = group.configuration.pool
+        let targets = isLimitedPerTarget && key.role == .readOnly ? max(1, usableReaders.count) : 1
+        machine.limits.connections = settings.maxConnections * targets
+        machine.limits.idleConnections = settings.maxIdleConnections * targets
+        machine.limits.age = settings.connectionAge.nanosecondsCount
+        machine.limits.borrowTimeout = settings.borrowTimeout.nanosecondsCount
     }
 
     func configure(renewing: Bool) {
-        machine.limits = Self.limits(group.configuration.pool)
+        updateLimits()
         initQuery = group.configuration.pool.initQuery
         if renewing {
             renewedAt = Uptime.now()
@@ -557,6 +560,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     /// The topology has changed: idle connections to targets that no longer serve this role are closed.
     func topologyChanged() {
+        updateLimits()
         closeIdle { !isWanted($0.target) }
         leaveSilent()
         retryAt = 0
