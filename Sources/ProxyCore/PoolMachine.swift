@@ -160,10 +160,14 @@ public struct PoolMachine {
     }
 
     /// Idle connections to close now: too many for too long, or unused for the maximum age.
-    public mutating func trim(now: Int64) -> [ConnectionID] {
+    ///
+    /// - Parameter sharedBy: how many connections, here and elsewhere, the idle limit applies to. These get their
+    ///   share, rounded up.
+    public mutating func trim(now: Int64, sharedBy: Int = 0) -> [ConnectionID] {
         var closed: [ConnectionID] = []
         var kept: [Idle] = []
-        var excess = idle.count - limits.idleConnections
+        let whole = max(1, total, sharedBy)
+        var excess = idle.count - (limits.idleConnections * total + whole - 1) / whole
         for connection in idle {
             let quiet = now - connection.since
             if quiet > limits.age || (excess > 0 && quiet > limits.idleAfter) {

@@ -83,6 +83,9 @@ import Testing
             #expect(machine.opened(id, now: 0) == .park)
         }
         #expect(machine.trim(now: 50) == [])
+        var shared = machine
+        shared.limits.idleConnections = 3
+        #expect(shared.trim(now: 101, sharedBy: 6) == [1])
         #expect(machine.trim(now: 101) == [1, 2])
         #expect(machine.request(1, now: 102) { _ in 1 } == .lease(3))
         #expect(machine.release(3, openedAt: 0, now: 1_001) == .close)

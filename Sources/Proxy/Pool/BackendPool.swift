@@ -545,15 +545,19 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     func trim(_ now: Int64) {
-        isOverLimit = group.shared.budget.isExceeded(for: part)
-        for id in machine.trim(now: now) {
+        let budget = group.shared.budget
+        isOverLimit = budget.isExceeded(for: part)
+        let sharing =
+            isLimitedPerTarget
+            ? candidates.reduce(0) { $0 + budget.connections(to: $1.description) } : budget.connections(of: part)
+        for id in machine.trim(now: now, sharedBy: sharing) {
             if let connection = connections[id] { remove(connection) }
         }
         // A reader pool's `clients` includes the writer's pool, which lives as long as the reader pool has connections.
         if (writers ?? self).clients == 0 {
             let isSuperseded = group.authenticator.current(key.credentials) != key.credentials
             if isSuperseded || group.shared.isVacated(key.database, now: now) { closeIdle { _ in true } }
-        } else if machine.total < group.configuration.pool.minConnections {
+        } else if budget.connections(of: part) < group.configuration.pool.minConnections {
             _ = openOne(inAdvance: true)
         }
     }

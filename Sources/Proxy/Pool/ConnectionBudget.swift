@@ -185,6 +185,9 @@ package final class ConnectionBudget: Sendable {
     /// How many connections all pools have to a target.
     package func connections(to target: String) -> Int { state.withLock { $0.used.ofTarget(target) } }
 
+    /// How many connections all parts of its pool have.
+    func connections(of part: Part) -> Int { state.withLock { $0.used.ofPool(part) } }
+
     /// How many pools whose names begin with `prefix` have connections.
     func poolCount(_ prefix: String) -> Int {
         state.withLock { $0.used.pools.keys.count { $0.hasPrefix(prefix) } }
