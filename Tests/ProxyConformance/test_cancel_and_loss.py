@@ -227,6 +227,19 @@ def test_a_removed_writer_gets_no_more_requests(failover_cluster):
         assert port.result().fetchone() == (cluster.standby.port,)
 
 
+def test_waiting_clients_learn_that_the_last_reader_is_removed(failover_cluster):
+    cluster = failover_cluster
+    with cluster.connect(port=cluster.reader_port) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        cluster.standby.stop("immediate")
+        assert until(lambda: len(cluster.show("targets")) == 1, 20)
+        read = pool.submit(c.execute, "SELECT 1")
+        assert until(cluster.has_waiting_client, 20)
+        cluster.reconfigure(
+            cluster.config.read_text().replace(f"      - {{host: 127.0.0.1, port: {cluster.standby.port}}}\n", ""))
+        with pytest.raises(psycopg.OperationalError, match="no reader among its targets"):
+            read.result()
+
+
 def sleeping(c, server):
     """Starts a long statement on `c`. Returns a function that waits for its error code."""
     text, outcome = "SELECT pg_sleep(100)", []

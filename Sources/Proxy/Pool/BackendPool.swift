@@ -130,9 +130,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     /// Calls `client.borrowed` or `client.borrowFailed`, either now or later. If connection `last` is idle, the client
     /// gets that one.
     func request(_ client: Backend.Client, settings: Backend.Settings, last: Int? = nil, now: Int64 = Uptime.now()) {
-        if key.role == .readOnly, group.topology.targets.count == 1, group.topology.writer != nil {
-            return client.borrowFailed(.noReader)
-        }
+        if hasNoReader { return client.borrowFailed(.noReader) }
         // Split reads fall back to the writer instead of waiting for the next attempt.
         if key.isSplit, connections.isEmpty, now < retryAt { return client.borrowFailed(.noReader) }
         // A client stays with the same reader where possible, so that it does not see an older state than before.
@@ -314,6 +312,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     // MARK: Opening
 
+    /// Whether this is a reader pool, and the writer is the only target.
+    private var hasNoReader: Bool {
+        key.role == .readOnly && group.topology.targets.count == 1 && group.topology.writer != nil
+    }
+
     private var usableReaders: [ProxyConfiguration.Address] { key.isSplit ? group.followers : group.readers }
 
     private func isWanted(_ target: ProxyConfiguration.Address) -> Bool {
@@ -432,7 +435,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         // When the password has changed on the server first, the open connections still serve everyone in turn.
         let canServe = connections.values.contains { $0.isOpen && $0.client?.isPinned != true }
         // Split reads fall back to the writer instead of waiting for a reader.
-        if isPermanent && !canServe || key.isSplit { dismissAll(error) }
+        if isPermanent && !canServe || key.isSplit { dismissAll(.login(error)) }
         if isPermanent { return canServe ? retryLater() : () }
         if Backend.isServerFull(error) {
             // The budget now paces the attempts. A long backoff would keep this pool out of its queue.
@@ -447,9 +450,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         retryLater()
     }
 
-    private func dismissAll(_ error: Backend.Failure?) {
+    private func dismissAll(_ failure: BorrowFailure<Backend.Failure>) {
         for id in machine.dismissAll() {
-            waiters.removeValue(forKey: id)?.client.borrowFailed(error.map { .login($0) } ?? .timedOut)
+            waiters.removeValue(forKey: id)?.client.borrowFailed(failure)
         }
     }
 
@@ -485,7 +488,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         group.logger.error("initial query failed", metadata: ["error": "\(error)"])
         backendClosed(connection)
         connection.close()
-        if connections.isEmpty { dismissAll(Backend.initialQueryFailure("the proxy's initial query failed: \(error)")) }
+        if connections.isEmpty {
+            dismissAll(.login(Backend.initialQueryFailure("the proxy's initial query failed: \(error)")))
+        }
     }
 
     func backendClosed(_ connection: Backend) {
@@ -569,7 +574,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         leaveSilent()
         retryAt = 0
         failures = 0
-        if key.isSplit, !group.hasFollowers { dismissAll(nil) }
+        if hasNoReader || key.isSplit && !group.hasFollowers { dismissAll(.noReader) }
         openMore(Uptime.now())
     }
 
