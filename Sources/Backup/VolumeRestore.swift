@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import CBorealis
 internal import Foundation
-internal import Glibc
 package import Keyring
 internal import LayerCore
 internal import LayerStore
@@ -43,15 +41,15 @@ package struct RestoreSource: Codable, Hashable, Sendable {
 ///
 /// If the directory is the root of a new volume and this program runs under the shim, the volume is filled with them,
 /// as it would be by `initdb`. The engine then recovers there, as from any prefix of its log.
+///
+/// The files are created empty and then filled one protection group at a time, so that the local disk needs room for
+/// only one group's layers.
 package struct VolumeRestore {
-    private static let readBlocks: UInt64 = 128
-
     private let source: RestoreSource
     private let volume: VolumeID
     private let catalog: BackupCatalog
     private let dataKey: DataKey
     private let staging: String
-    private let cache = ChunkCache(bytesMax: 64 << 20)
 
     /// - Parameter staging: a directory for the layers; created here and removed afterwards
     package init(_ source: RestoreSource, keys: any KeyProvider, environment: [String: String], staging: String) throws
@@ -91,8 +89,32 @@ package struct VolumeRestore {
                 "the restore point no longer exists in \(source.store)",
                 remedy: "put the backups back there, or restore to another new cluster")
         }
-        let stores = try fetch(point, progress)
-        guard let first = stores[.namespace] else {
+        var store = try fetch(.namespace, of: point, progress)
+        let (lsn, namespace) = try target(in: point, store)
+        progress("writing the files as of \(lsn)")
+        let files = try RestoredFiles(creating: namespace, in: root, chunkBytes: source.chunkBytes, as: owner, progress)
+        for (group, chunks) in files.chunks.sorted(by: { $0.key < $1.key }) {
+            if group != .namespace {
+                // An open layer would keep its space.
+                store = nil
+                store = try fetch(group, of: point, progress)
+            }
+            for chunk in chunks {
+                try files.fill(chunk, progress) { range in
+                    // A group that nothing was written to has no layers.
+                    try reading(group) { try store?.blocks(file: chunk.file, range: range, at: lsn, tail: TailIndex()) }
+                        ?? []
+                }
+            }
+        }
+        try files.finish()
+    }
+
+    /// The LSN to restore, and the files at it.
+    ///
+    /// - Parameter first: the layers of group 0
+    private func target(in point: RestorePoint, _ first: LayerStore?) throws -> (LSN, Namespace) {
+        guard let first else {
             throw ObjectStoreError("the restore point has no files", remedy: "choose another time or snapshot")
         }
         let timeline = try reading(.namespace) { try first.timeline(tail: TailIndex()) }
@@ -100,38 +122,29 @@ package struct VolumeRestore {
             throw ObjectStoreError(
                 "the backups no longer reach back to that time", remedy: "choose another time or snapshot")
         }
-        let namespace = try reading(.namespace) { try first.namespace(at: lsn, tail: TailIndex()) }
-        progress("writing the files as of \(lsn)")
-        try write(namespace, at: lsn, stores, into: root, as: owner, progress)
+        return (lsn, try reading(.namespace) { try first.namespace(at: lsn, tail: TailIndex()) })
     }
 
-    // MARK: - Layers
-
-    private func fetch(_ point: RestorePoint, _ progress: (String) -> Void) throws -> [GroupID: LayerStore] {
+    /// Downloads a group's layers in place of the previous group's. Nil if the restore point has none.
+    private func fetch(_ group: GroupID, of point: RestorePoint, _ progress: (String) -> Void) throws -> LayerStore? {
         try? FileManager.default.removeItem(atPath: staging)
-        var fetched: UInt64 = 0
-        var stores: [GroupID: LayerStore] = [:]
-        for entry in point.groups {
-            let group = GroupID(entry.group)
-            let segment = try catalog.segment(volume, group, manifest: entry.manifest)
-            let directory = "\(staging)/\(group)"
-            try FileManager.default.createDirectory(
-                atPath: directory, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
-            for layer in segment.layers {
-                let file = ArchivedSegment.fileName(layer.number)
-                try catalog.store.get(
-                    BackupCatalog.name(volume, group, layer: layer.number), file: "\(directory)/\(file)")
-                fetched += layer.bytes
-                progress("fetched \(fetched >> 20) of \(point.bytes >> 20) MB from the object store")
-            }
-            try Data(segment.encoded.readableBytesView).write(
-                to: URL(fileURLWithPath: "\(directory)/\(ArchivedSegment.manifestName)"))
-            let identity = ArchivedSegment.identity(volume, group)
-            stores[group] = try LayerStore(
-                directory: directory, identity: identity,
-                sealer: Sealer(dataKey: dataKey, purpose: identity.sealingPurpose), cache: cache)
+        guard let entry = point.groups.first(where: { GroupID($0.group) == group }) else { return nil }
+        let segment = try catalog.segment(volume, group, manifest: entry.manifest)
+        try FileManager.default.createDirectory(
+            atPath: staging, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+        var fetched = point.groups.filter { $0.group < entry.group }.reduce(0) { $0 + $1.bytes }
+        for layer in segment.layers {
+            let file = ArchivedSegment.fileName(layer.number)
+            try catalog.store.get(BackupCatalog.name(volume, group, layer: layer.number), file: "\(staging)/\(file)")
+            fetched += layer.bytes
+            progress("fetched \(fetched >> 20) of \(point.bytes >> 20) MB from the object store")
         }
-        return stores
+        try Data(segment.encoded.readableBytesView).write(
+            to: URL(fileURLWithPath: "\(staging)/\(ArchivedSegment.manifestName)"))
+        let identity = ArchivedSegment.identity(volume, group)
+        return try LayerStore(
+            directory: staging, identity: identity, sealer: Sealer(dataKey: dataKey, purpose: identity.sealingPurpose),
+            cache: ChunkCache(bytesMax: 64 << 20))
     }
 
     /// Reports a damaged layer by the name of its object.
@@ -141,111 +154,5 @@ package struct VolumeRestore {
                 "the backup object \(BackupCatalog.name(volume, group, layer: layer)) is damaged: \(what)",
                 remedy: "run `borealis backup verify` to see which snapshots and times are affected")
         }
-    }
-
-    // MARK: - Files
-
-    private func write(
-        _ namespace: Namespace, at lsn: LSN, _ stores: [GroupID: LayerStore], into root: String,
-        as owner: (uid: Int32, gid: Int32), _ progress: (String) -> Void
-    ) throws {
-        let mask = umask(0)
-        defer { umask(mask) }
-        var written: UInt64 = 0
-        var names: [FileID: String] = [:]
-        // The last file stays open: its mode may not allow opening it again.
-        var last: (fd: Int32, path: String)?
-        defer { if let last { close(last.fd) } }
-        /// Only path operations run with the owner's permissions: the layers belong to our account.
-        @discardableResult
-        func perform(_ action: String, _ path: String, _ call: () -> Int32) throws -> Int32 {
-            try asAccount(owner) {
-                let result = call()
-                guard result >= 0 else { throw failure(action, path) }
-                return result
-            }
-        }
-        try namespace.forEachItem { item in
-            let path = "\(root)/\(item.path)"
-            switch item.entry {
-            // As in a cache, the owner must be able to fill it.
-            case .directory(let mode): try perform("create", path) { mkdir(path, mode_t(mode & 0o7777 | 0o700)) }
-            case .symlink(let target):
-                // The shim refuses, and logs, a link that a rename has left pointing out of the volume.
-                try perform("create", path) { symlink(target, path) == 0 || errno == EPERM ? 0 : -1 }
-            case .file(let id):
-                if let first = names[id] {
-                    try perform("link", path) { link(first, path) }
-                    return
-                }
-                guard let file = namespace.file(id) else { return }
-                names[id] = path
-                let fd = try perform("create", path) {
-                    open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode_t(file.mode & 0o7777))
-                }
-                if let previous = exchange(&last, with: (fd, path)) { close(previous.fd) }
-                written += try write(id, of: namespace, at: lsn, stores, to: fd, path)
-                progress("\(written >> 20) MB written")
-            }
-        }
-        // One sync waits for all that was written before it.
-        if let last, fsync(last.fd) != 0 { throw failure("sync", last.path) }
-    }
-
-    /// - Returns: the number of bytes written, which excludes holes
-    private func write(
-        _ id: FileID, of namespace: Namespace, at lsn: LSN, _ stores: [GroupID: LayerStore], to fd: Int32,
-        _ path: String
-    ) throws -> UInt64 {
-        guard let file = namespace.file(id), file.size > 0 else { return 0 }
-        var written: UInt64 = 0
-        let chunkBlocks = source.chunkBytes / UInt64(BX_BLOCK)
-        let end = (file.size + UInt64(BX_BLOCK) - 1) / UInt64(BX_BLOCK)
-        var block: UInt64 = 0
-        while block < end {
-            let chunk = block / chunkBlocks
-            let next = min(end, block + Self.readBlocks, (chunk + 1) * chunkBlocks)
-            defer { block = next }
-            // One chunk at a time: all chunks of one extension go to the same protection group.
-            if block % chunkBlocks == 0, ftruncate(fd, off_t(min(file.size, (chunk + 1) * source.chunkBytes))) != 0 {
-                throw failure("write", path)
-            }
-            // A group that nothing was written to has no layers.
-            let group = namespace.group(of: id, chunk: chunk) ?? .namespace
-            guard let store = stores[group] else { continue }
-            let blocks = try reading(group) {
-                try store.blocks(file: id, range: block..<next, at: lsn, tail: TailIndex())
-            }
-            var run = ByteBuffer()
-            for (index, content) in blocks.enumerated() {
-                if let content { run.writeImmutableBuffer(content) }
-                guard run.readableBytes > 0, content == nil || index == blocks.count - 1 else { continue }
-                let after = (block + UInt64(index) + (content == nil ? 0 : 1)) * UInt64(BX_BLOCK)
-                let start = after - UInt64(run.readableBytes)
-                // The last block is full-sized even if the file ends within it.
-                let count = min(UInt64(run.readableBytes), file.size - start)
-                try run.withUnsafeReadableBytes { bytes in
-                    try write(UnsafeRawBufferPointer(rebasing: bytes[..<Int(count)]), to: fd, at: start, path)
-                }
-                written += count
-                run.clear()
-            }
-        }
-        return written
-    }
-
-    private func write(_ bytes: UnsafeRawBufferPointer, to fd: Int32, at offset: UInt64, _ path: String) throws {
-        var done = 0
-        while done < bytes.count {
-            let count = pwrite(
-                fd, bytes.baseAddress! + done, min(bytes.count - done, 128 << 10), off_t(offset) + off_t(done))
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw failure("write", path) }
-            done += count
-        }
-    }
-
-    private func failure(_ action: String, _ path: String) -> ObjectStoreError {
-        .system(action, path, remedy: "see `borealis status`")
     }
 }

@@ -508,6 +508,32 @@ def test_a_restore_that_keeps_failing_ends_at_its_timeout(make_region):
 
 
 @pytest.mark.long
+def test_a_restore_downloads_one_protection_group_at_a_time(make_region):
+    region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
+    region.up()
+    append = "dd if=/dev/urandom bs=1M count=100 oflag=append conv=notrunc,fsync of="
+    facts = "SELECT md5(pg_read_binary_file('large')), pg_read_file('mode')"
+    with region.connect() as connection:
+        # The end of the file goes to the groups that the other one has left, which precede those of its beginning.
+        run_in_engine(connection, f"{append}gone && {append}large && rm gone && {append}large && chmod 400 large")
+        run_in_engine(connection, "stat -c %a large >mode && sync mode")
+        expected = connection.execute(facts).fetchone()
+    region.command("backup", "create", "large")
+    region.command("backup", "restore", "copy", "--snapshot", "large", "--timeout", 0)
+    staged = []
+
+    def url():
+        with contextlib.suppress(FileNotFoundError):
+            staged.append(sum(path.stat().st_size for path in region.directory.glob("instances/copy-1/restore/**/*")))
+        return next((c["writer"]["url"] for c in region.status()["clusters"] if c["id"] == "copy" and c["status"] == "available"), None)
+    with psycopg.connect(until("it is restored", url)) as connection:
+        run_in_engine(connection, "stat -c %a large >mode")
+        assert connection.execute(facts).fetchone() == expected
+    assert 0 < max(staged) < 150 << 20
+    region.down()
+
+
+@pytest.mark.long
 def test_a_restore_spreads_a_large_file_over_protection_groups(make_region):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

@@ -63,7 +63,7 @@ extension InstanceRunner {
             if role.origin != nil { startThread("restore") { [self] in followRestoration(process) } }
         }
         try killLeftovers()
-        // A killed restore leaves up to a whole backup in staging, and may have been killed for lack of space.
+        // A killed restore leaves a protection group's layers in staging, and may have been killed for lack of space.
         try? FileManager.default.removeItem(atPath: restoreStaging)
         guard exit == .code(0) else {
             let what = isSecondary ? "copying the primary cluster ended" : ExitReason.filling

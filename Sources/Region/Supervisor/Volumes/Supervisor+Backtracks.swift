@@ -140,13 +140,14 @@ extension Supervisor {
         return Content(volume: volume, origin: origin.source, nodes: nodes)
     }
 
-    /// A restore stages the backup's layers on this machine, and each node stores up to as much again.
+    /// A restore stages one protection group at a time on this machine, and each node stores up to the whole backup.
     private func checkRoom(toRestore point: RestorePoint) throws {
         let nodes = try setup.metadata.nodes().filter { $0.state == .member && hosts[$0.id.zoneName] == nil }
-        let paths = [directory.path] + nodes.map { $0.directory ?? directory.storage($0.role) }
-        let rooms = paths.compactMap { path in DiskRoom(path).map { (path: path, room: $0) } }
-        for (path, room) in rooms {
-            let bytes = point.bytes * UInt64(rooms.count { $0.room.device == room.device })
+        var needs = nodes.map { (path: $0.directory ?? directory.storage($0.role), bytes: point.bytes) }
+        needs.insert((directory.path, point.groups.map(\.bytes).max() ?? 0), at: 0)
+        let rooms = needs.compactMap { need in DiskRoom(need.path).map { (need: need, room: $0) } }
+        for ((path, _), room) in rooms {
+            let bytes = rooms.filter { $0.room.device == room.device }.map(\.need.bytes).reduce(0, +)
             guard room.has(bytes) else {
                 throw RegionError(
                     "restoring that time takes up to \(bytes >> 20) MB, which the disk of \(path) cannot spare",
