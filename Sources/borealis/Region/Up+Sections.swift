@@ -140,8 +140,8 @@ extension Up {
         @Option(
             help: ArgumentHelp(
                 """
-                How much log a storage process may hold that is not yet written to layers. Above this limit, commits \
-                wait. Not remembered. Default: 64M.
+                How much log a storage process may hold in memory until it is written to layers. Above this limit, \
+                commits wait. Not remembered. Default: 64M.
                 """, valueName: "bytes"))
         var journalBytes: ByteCount?
 
@@ -152,8 +152,9 @@ extension Up {
             if let cacheBytes, (1..<1 << 20).contains(cacheBytes.bytes) {
                 throw ValidationError("--cache-bytes is less than 1M: add a unit, as in 2G, or pass 0 for no limit")
             }
-            if let journalBytes, !(16 << 20...1 << 40).contains(journalBytes.bytes) {
-                throw ValidationError("--journal-bytes is not between 16M and 1T")
+            // A backup waits for a limited number of layers, and a restart loads all of this log at once.
+            if let journalBytes, !(16 << 20...1 << 30).contains(journalBytes.bytes) {
+                throw ValidationError("--journal-bytes is not between 16M and 1G")
             }
         }
 
