@@ -40,6 +40,7 @@ import Testing
             case $* in
                 *' -C shared_preload_libraries') echo '\(more["shared_preload_libraries"] ?? "")' ;;
                 *' -C max_prepared_transactions') echo \(asked) ;;
+                *' -C max_locks_per_transaction') echo 64 ;;
                 *) echo "$@" ;;
             esac
             """,

@@ -311,6 +311,20 @@ def restart(region):
 
 
 @pytest.mark.long
+def test_a_prepared_transaction_keeps_room_for_its_locks(own):
+    with own.connect() as connection:
+        connection.execute("ALTER SYSTEM SET max_prepared_transactions = 1")
+        connection.execute("ALTER SYSTEM SET max_locks_per_transaction = 2000")
+    restart(own)
+    with own.connect() as connection:
+        connection.execute("ALTER SYSTEM RESET ALL")
+        connection.execute("BEGIN; SELECT count(pg_advisory_xact_lock(i)) FROM generate_series(1, 100000) i; PREPARE TRANSACTION 'big'")
+    restart(own)
+    with own.connect() as connection:
+        connection.execute("COMMIT PREPARED 'big'")
+
+
+@pytest.mark.long
 def test_a_reader_follows_after_the_writer_has_restarted_without_wal_senders(own):
     with own.connect() as connection:
         connection.execute("ALTER SYSTEM SET max_wal_senders = 0")

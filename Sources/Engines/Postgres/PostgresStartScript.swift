@@ -113,11 +113,16 @@ enum PostgresStartScript {
 
     /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
     /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
-    /// the volume, whichever instance ran the server, so a writer may lower their limit only if the last server shut
-    /// down cleanly and left none. Nor may ALTER SYSTEM leave the readers without WAL senders.
+    /// the volume, whichever instance ran the server, so a writer may lower their limit, or those that size the lock
+    /// table, only if the last server shut down cleanly and left none. Nor may ALTER SYSTEM leave the readers without WAL
+    /// senders.
     ///
     /// `postgres -C` prints the value that a server would use. It costs a process, so cheaper conditions come first.
     private static let chooseLimits = """
+        setting() { last=${facts#*"$1 setting:"}; last=$((${last%%[!0-9\\ ]*} + 0)); }
+        setting max_prepared_xacts
+        prepared=$last
+        [ $prepared = 0 ] || ! is_shut_down || [ -n "$(ls "$0/pg_twophase")" ] || prepared=0
         for limit in $limits; do
             name=${limit%=*} asked=${limit#*=}
             case $name in
@@ -126,13 +131,11 @@ enum PostgresStartScript {
                 max_replication_slots) continue ;;
                 *) fact=$name ;;
             esac
-            last=${facts#*"$fact setting:"}
-            last=$((${last%%[!0-9\\ ]*} + 0))
+            setting $fact
             if [ -e "$0/standby.signal" ]; then
                 set -- "$@" -c "$name=$((last > asked ? last : asked))"
-            elif [ $fact = max_prepared_xacts ] && [ $last -gt 0 ]; then
-                { is_shut_down && [ -z "$(ls "$0/pg_twophase")" ]; } ||
-                    [ "$("$postgres" "$@" -C $name || echo 0)" -ge $last ] || set -- "$@" -c "$name=$last"
+            elif [ $fact != max_wal_senders ] && [ $prepared -gt 0 ] && [ $last -gt 0 ]; then
+                [ "$("$postgres" "$@" -C $name || echo 0)" -ge $last ] || set -- "$@" -c "$name=$last"
             elif [ $fact = max_wal_senders ] && grep -iqs $name "$altered"; then
                 [ "$("$postgres" "$@" -C $name || echo 0)" -ge \(PostgresConfiguration.walSenders) ] ||
                     [ "$("$postgres" "$@" -C wal_level)" = minimal ] || set -- "$@" -c "$name=$asked"
