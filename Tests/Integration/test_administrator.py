@@ -366,10 +366,13 @@ def test_a_writer_starts_although_its_settings_have_no_room_for_the_slots(own):
 
 
 @pytest.mark.long
-def test_readers_and_clones_have_room_for_the_origins_of_many_subscriptions(make_region):
-    region = make_region(arguments=["--no-api"])
+@pytest.mark.parametrize("version", ["older", "newer"])
+def test_readers_and_clones_have_room_for_the_origins_of_many_subscriptions(make_region, request, version):
+    postgres = request.getfixturevalue(version)
+    region = make_region(arguments=["--no-api", "--pg-bin", postgres.binaries])
     region.up()
-    region.command("instance", "add", "larger", "--set", "max_replication_slots=20")
+    limit = "max_replication_slots" if postgres.major < 18 else "max_active_replication_origins"
+    region.command("instance", "add", "larger", "--set", f"{limit}=20")
     wait_all(region, 2)
     region.command("failover", "demo")
     wait_all(region, 2)

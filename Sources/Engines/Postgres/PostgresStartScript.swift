@@ -114,8 +114,8 @@ enum PostgresStartScript {
     /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
     /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
     /// the volume, whichever instance ran the server, so a writer may lower their limit, or those that size the lock
-    /// table, only if the last server shut down cleanly and left none. Nor may ALTER SYSTEM leave the readers without WAL
-    /// senders.
+    /// table, only if the last server shut down cleanly and left none. Nor may ALTER SYSTEM leave the readers without
+    /// WAL senders.
     ///
     /// `postgres -C` prints the value that a server would use. It costs a process, so cheaper conditions come first.
     private static let chooseLimits = """
@@ -146,13 +146,13 @@ enum PostgresStartScript {
     /// Replication slots and the origins of subscriptions are in the volume too, and a server whose settings have no
     /// room for them does not start. Up to version 17, one setting limits both. The WAL that is to be replayed may bring
     /// more origins than the checkpoint has, under another server's limit. So a server that has some, or whose WAL may
-    /// be another cluster's, gets plenty of room.
+    /// be another cluster's, gets plenty of room. So does any from version 18, whose limit the instances do not share.
     ///
     /// A slot's state has its database at byte 80, or zero if the slot is physical (`ReplicationSlotOnDisk`). The
     /// checkpoint has 16 bytes for each origin, and 8 more (`CheckPointReplicationOrigin`).
     private static let admitSlots = """
         slots=0 database= origins=$(($(stat -c %s "$0/pg_logical/replorigin_checkpoint" 2>/dev/null || echo 0) / 16))
-        if [ $origins -gt 0 ] || [ "$standing" != ordinary ]; then
+        if [ $origins -gt 0 ] || [ "$standing" != ordinary ] || [ $origins_limit != max_replication_slots ]; then
             is_shut_down && [ ! -e "$0/standby.signal" ] || origins=$((origins + 1000))
         fi
         for state in "$0"/pg_replslot/*/state; do
