@@ -37,6 +37,8 @@ extension PostgresEngine {
     /// administrator, `$4` the socket directory, `$5` and `$6` the old and the new server's options, `$7` the upgrade's
     /// mark, and the rest the arguments of initdb.
     ///
+    /// A cluster that has just left a global cluster may still have that one's mark, and parts from it afterwards.
+    ///
     /// After a failure the volume is discarded, so pg_upgrade's reports are copied to the log. Its last line names the
     /// step that failed.
     private static let upgradeScript = """
@@ -47,7 +49,9 @@ extension PostgresEngine {
         cd "$work"
         echo 'local all all trust' >hba.conf
         initdb "$@"
-        [ ! -e "$0/postgresql.auto.conf" ] || cp "$0/postgresql.auto.conf" new
+        for kept in "$0/postgresql.auto.conf" "$0"/\(PostgresStartScript.mark(ofMember: ""))*; do
+            [ ! -e "$kept" ] || cp "$kept" new
+        done
         said=$(pg_upgrade --link --username "$user" --socketdir "$sockets" --old-bindir "$former" \\
             --old-datadir "$0" --old-options "$old" --new-datadir new --new-options "$new" 2>&1) || {
             tail -n 30 new/pg_upgrade_output.d/*/*.txt new/pg_upgrade_output.d/*/log/*.log 2>/dev/null || :

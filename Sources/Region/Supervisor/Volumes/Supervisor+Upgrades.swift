@@ -47,6 +47,8 @@ extension Supervisor {
                 try reader.tail(reaching: end)
             }
             clone = volume
+            // Another region may have joined while the engines stopped.
+            try checkStandsAlone(self.cluster(id), toBe: "upgraded")
             var exchange = VolumeExchange(
                 cluster: cluster, volume: volume, origin: nil, id: request, moment: Date().microseconds)
             exchange.start = end
