@@ -49,6 +49,20 @@ def test_the_standby_is_found_although_the_role_check_defaults_to_serializable(p
             primary.execute("ALTER DATABASE postgres RESET default_transaction_isolation")
 
 
+def test_a_client_of_a_reader_can_override_a_serializable_default(pair):
+    with pair.primary.connect() as primary, pair.standby.connect() as standby:
+        primary.execute("ALTER DATABASE app SET default_transaction_isolation = serializable")
+        try:
+            assert until(lambda: standby.execute("SELECT FROM pg_db_role_setting").rowcount, 10)
+            pair.restart_proxy()
+            with pair.connect(port=pair.reader_port, options=r"-c default_transaction_isolation=repeatable\ read") as c:
+                assert port_of(c) == pair.standby.port
+        finally:
+            primary.execute("ALTER DATABASE app RESET default_transaction_isolation")
+            assert until(lambda: not standby.execute("SELECT FROM pg_db_role_setting").rowcount, 10)
+            pair.restart_proxy()
+
+
 def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
     cluster = pair
     writer, reader = cluster.primary.port, cluster.standby.port

@@ -221,7 +221,7 @@ public final class PostgresClientSession {
 
     private func synchronise(_ backend: PostgresBackendSession) -> Step {
         phase = .synchronising
-        return .sendInternal(backend.beginStatement(settings.script(from: backend.settings), capturing: false))
+        return .sendInternal(backend.beginStatement(settings.script(for: backend), capturing: false))
     }
 
     /// The backend has the client's settings.
@@ -241,7 +241,7 @@ public final class PostgresClientSession {
         self.backend = backend
         backend.client = self
         phase = .welcoming
-        let script = settings.script(from: backend.settings)
+        let script = settings.script(for: backend)
         return .sendInternal(backend.beginStatement(script.isEmpty ? ";" : script, capturing: false))
     }
 

@@ -4,7 +4,7 @@ internal import ClientText
 
 /// Session parameters that a client has set; an immutable value, shared by identity.
 ///
-/// A backend records the settings it has, and a client those it wants. If they differ, `script(from:)` is the SQL that
+/// A backend records the settings it has, and a client those it wants. If they differ, `script(for:)` is the SQL that
 /// converts one into the other (<https://www.postgresql.org/docs/current/sql-set.html>).
 public final class SessionSettings: Sendable, Equatable {
     /// How a parameter got its value, and so how it is set again.
@@ -92,16 +92,17 @@ public final class SessionSettings: Sendable, Equatable {
         return SessionSettings(copy)
     }
 
-    /// Whether `script(from:)` has a RESET.
+    /// Whether `script(for:)` has a RESET.
     public func resetsAny(of applied: SessionSettings) -> Bool {
         applied.values.keys.contains { values[$0] == nil }
     }
 
-    /// SQL that brings a connection with `applied` to these settings; empty when there is nothing to do.
+    /// SQL that brings a backend to these settings; empty when there is nothing to do.
     ///
     /// The session user and role are set last and reset first, as they may lack the privilege to set the others. The
     /// search path is set first, as other values may name objects on it.
-    public func script(from applied: SessionSettings) -> String {
+    public func script(for backend: PostgresBackendSession) -> String {
+        let applied = backend.settings
         var statements: [String] = []
         func order(_ name: String) -> Int {
             switch name {
@@ -115,8 +116,9 @@ public final class SessionSettings: Sendable, Equatable {
             names.sorted { (order($0), $0) < (order($1), $1) }
         }
         if self == applied { return "" }
-        // The script's transaction begins under the previous client's default, and a reader cannot be serializable.
-        if applied.values["default_transaction_isolation"] != nil {
+        // The script's transaction begins under the database's or the previous client's default, and a reader cannot be
+        // serializable.
+        if backend.isInRecovery == true || applied.values["default_transaction_isolation"] != nil {
             statements.append("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
         }
         let gone = sorted(applied.values.keys.filter { values[$0] == nil || order($0) > 0 })
