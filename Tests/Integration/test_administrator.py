@@ -255,6 +255,11 @@ def test_a_snapshot_with_a_fatal_setting_can_be_restored(own):
         assert refusal in own.command(*restore, setting, check=False).stderr
     typo = own.command("backup", "restore", "typo", "--snapshot", "flawed", "--set", "work_mem=banana", check=False, timeout=60)
     assert "typo does not start" in typo.stderr and '"banana"' in typo.stderr
+    # Only the postmaster checks this one, after the recovery.
+    late = own.command(
+        "backup", "restore", "late", "--snapshot", "flawed", "--set", "borealis.reset_alter_system=on",
+        "--set", "wal_level=minimal", check=False, timeout=120)
+    assert "late does not start" in late.stderr
     url = json.loads(own.command(*restore, "borealis.reset_alter_system=on", timeout=60).stdout)["url"]
     with psycopg.connect(url) as connection:
         assert connection.execute("TABLE kept").fetchall() == [(1,)]
@@ -376,11 +381,13 @@ def test_readers_and_clones_have_room_for_the_origins_of_many_subscriptions(make
     wait_all(region, 2)
     region.command("failover", "demo")
     wait_all(region, 2)
+    [reader] = region.cluster()["readers"]
     with region.connect() as connection:
         connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
         for n in range(12):
             connection.execute(f"SELECT pg_replication_origin_create('o{n}'), pg_replication_origin_advance('o{n}', '1/1')")
     assert is_replicated(region, 2)
+    assert region.cluster()["readers"][0]["restarts"] == reader["restarts"]
     with psycopg.connect(json.loads(region.command("clone", "spare", "--json", timeout=60).stdout)["url"]) as connection:
         assert connection.execute("SELECT count(*) FROM pg_replication_origin_status").fetchone() == (12,)
 

@@ -112,3 +112,10 @@ package struct StreamMark: Codable, Sendable, Equatable {
     package var vdl: UInt64
     package var position: UInt64
 }
+
+extension InstanceStatus {
+    /// An engine that has ended by itself this often is not expected to start any more.
+    static let exitsMax = 3
+
+    package var keepsExiting: Bool { endedByItself && restarts >= Self.exitsMax }
+}

@@ -302,6 +302,9 @@ extension StatusReport.Cluster {
     /// Whether the cluster accepts connections and is recorded as filled. Until then it has no backups or readers.
     package var isReady: Bool { status == .available && isFilled != false && writerEndpoint?.isPending != true }
 
+    /// Whether the last attempt to start has failed. Another one follows.
+    package var hasFailed: Bool { status == .failed || writer?.keepsExiting == true }
+
     /// What a caller that waits for `isReady` is waiting for.
     package var progress: String {
         reason ?? (status == .available && writerEndpoint?.isPending == true ? "no endpoint yet" : status.rawValue)
@@ -330,5 +333,12 @@ extension StatusReport.Cluster {
             throw RegionError("unknown engine \(engine)", remedy: "use the same borealis version as the region")
         }
         return try kind.parseSetting(text)
+    }
+}
+
+extension StatusReport.Instance {
+    /// Whether its engine ends by itself again and again, as with a setting that only the running server checks.
+    package var keepsExiting: Bool {
+        state != .available && endedByItself == true && restarts ?? 0 >= InstanceStatus.exitsMax
     }
 }

@@ -39,11 +39,10 @@ package enum Mount {
         var last = ""
         while true {
             if let instance = try? AdminClient(path: socket).send(AdminRequest(.status)).process?.instances.first {
-                let keepsExiting = instance.endedByItself && instance.restarts >= 3
                 switch instance.phase {
                 case .available: return ready(instance.url)
                 case .failed,
-                    .recovering where keepsExiting:
+                    .recovering where instance.keepsExiting:
                     failure.text.withLock { $0 = instance.reason ?? "the mount failed" }
                     SignalWaiter.requestStop()
                     return

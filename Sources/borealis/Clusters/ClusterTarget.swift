@@ -63,7 +63,7 @@ struct ClusterTarget: ParsableArguments {
     func followUntilReady(_ cluster: String) throws -> StatusReport.Cluster? {
         try follow(cluster) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
             let now = try awaited(cluster)
-            return (now.isReady ? now : nil, "\(cluster): \(now.progress)", now.status == .failed)
+            return (now.isReady ? now : nil, "\(cluster): \(now.progress)", now.hasFailed)
         }
     }
 

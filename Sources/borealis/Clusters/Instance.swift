@@ -90,7 +90,7 @@ extension Instance {
             let found = try target.wait(for: name, in: cluster.id) { cluster -> StatusReport.Instance? in
                 guard let added = cluster.members.first(where: { $0.id == name }) else { return nil }
                 if added.state == .available { return added }
-                guard !settings.isEmpty, added.endedByItself == true, added.restarts ?? 0 >= 3 else { return nil }
+                guard !settings.isEmpty, added.keepsExiting else { return nil }
                 throw RegionError(
                     "\(name) does not start: \(added.reason ?? "see its log")",
                     remedy: "run `borealis instance remove \(name)`, and add it with a corrected --set")

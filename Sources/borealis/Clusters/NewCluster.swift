@@ -73,13 +73,14 @@ struct NewCluster: ParsableArguments {
         let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String, hasFailed: Bool) in
             let cluster = try target.region.clusters().first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }
-            if !settings.isEmpty, cluster.status == .failed, cluster.reason?.contains(ExitReason.recovery) == true {
+            let failsRecovery = cluster.status == .failed && cluster.reason?.contains(ExitReason.recovery) == true
+            if !(settings + omitted).isEmpty, failsRecovery || cluster.writer?.keepsExiting == true {
                 throw RegionError(
                     "\(name) does not start: \(cluster.progress)",
-                    remedy: "if --set is the cause, delete \(name) with the AWS API and run the corrected command")
+                    remedy: "if a setting is the cause, delete \(name) with the AWS API and correct the command")
             }
             let isServing = cluster.isReady && cluster.url != nil
-            return (isServing ? cluster : nil, "\(name): \(cluster.progress)", cluster.status == .failed)
+            return (isServing ? cluster : nil, "\(name): \(cluster.progress)", cluster.hasFailed)
         }
         if target.json { return try ["cluster": name, "url": made?.url].printJSON() }
         guard let url = made?.shownURL else { return print("\(name) is being \(action): see `borealis status`") }
