@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Machines that lose their network. Unlike in `test_hosts.py`, they share no loopback addresses."""
 
+import contextlib
 import signal
 import urllib.parse
 
@@ -8,7 +9,7 @@ import psycopg
 import pytest
 
 from harness.cluster import wait_all
-from harness.lan import ADDRESSES, LAN, NAME, ip, machines_on_network, network, set_link
+from harness.lan import ADDRESSES, LAN, NAME, broken_link, ip, machines_on_network, network, set_link
 from harness.region import kill, until
 
 
@@ -118,3 +119,22 @@ def test_a_successor_serves_at_its_own_address_if_the_supervisor_did(lan, make_r
     [zone] = (zone for zone, machine in machines.by_zone.items() if machine is successor)
     successor.wait("the writer's endpoint has moved", lambda status: ADDRESSES[zone] in [
         found.get("networkHost") for found in successor.cluster(status)["endpoints"] if found["kind"] == "writer"])
+
+
+@pytest.mark.long
+def test_a_stop_fences_a_writer_that_was_just_cut_off(lan, make_region):
+    machines = machines_on_network(make_region, "--no-api", "--take-over-after", 0)
+    region = machines.region
+    region.command("instance", "add", "far", "--az", "c")
+    region.command("instance", "remove", "demo-1")
+    wait_all(region, 1)
+
+    def stop():
+        assert region.perform("ensureInstance", cluster="demo", instance="far", isRunning=False)
+    with contextlib.closing(connect(machines, "c")) as connection, broken_link("a", "c"):
+        stop()
+        region.wait("it is stopped", lambda status: status["clusters"][0]["status"] == "stopped")
+        # The control plane repeats the request once.
+        stop()
+        with pytest.raises(psycopg.DatabaseError):
+            connection.execute("CREATE TABLE after ()")

@@ -40,7 +40,10 @@ extension Supervisor {
     /// A writer on an unreachable machine cannot be told to stop. Unless fenced, it could commit to a cluster that
     /// counts as stopped, or after a final backup.
     func fenceIfUnreachable(_ record: InstanceRecord) throws {
-        guard !record.isRunning, let host = hosts[record.zone], host.contact == nil,
+        guard !record.isRunning, let host = hosts[record.zone] else { return }
+        // A request to stop can fail some seconds before the machine counts as unreachable.
+        let isLeftRunning = hasEnded(record.id) && host.process(RoleKind.instance.role(record.id))?.pid != nil
+        guard host.contact == nil || isLeftRunning,
             let cluster = try setup.metadata.cluster(record.cluster), cluster.writer == record.id,
             cluster.state == .available
         else { return }
