@@ -346,10 +346,7 @@ package final class HostAgent: Sendable {
         let kind = settings.engine.engine
         func local(_ engine: InstalledEngine) throws -> InstalledEngine {
             if let found = engines[kind]?.versions[majorVersion: engine.majorVersion] { return found }
-            let title = kind.title + (engine.majorVersion.map { " \($0)" } ?? "")
-            throw RegionError(
-                "\(title) is not installed on the machine of zone \(invitation.zone)",
-                remedy: "run `apt-get install \(kind.package(engine.majorVersion))` there, and restart `borealis host`")
+            throw RegionError.notInstalled(kind, engine.majorVersion, inZone: invitation.zone)
         }
         settings.engine.installed = try local(settings.engine.installed)
         settings.engine.former = try settings.engine.former.map(local)
@@ -456,7 +453,7 @@ package final class HostAgent: Sendable {
                     heldBy: keeper.heldBy, reason: keeper.reason,
                     isWaiting: waiting.withLock { $0.contains(keeper.role) })
             }, instances: [:], endpoints: endpointReport.withLock { $0.map { $0.report.aged(by: $0.at.elapsed) } },
-            disk: disk.trouble)
+            disk: disk.trouble, engines: engines.mapValues(\.versions))
         do { report.instances = try instances() } catch { report.instancesProblem = "\(error)" }
         return report
     }

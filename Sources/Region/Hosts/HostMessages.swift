@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import Endpoints
+internal import Engines
 
 /// A command from a supervisor to a host. All commands are idempotent.
 package enum AgentCommand: Codable, Sendable {
@@ -73,9 +74,24 @@ package struct HostReport: Codable, Sendable {
     package var endpoints: EndpointReport?
     /// Nil while the host's disk works.
     package var disk: DiskTrouble?
+    /// What was installed when the host process started. Nil from older builds.
+    var engines: [EngineKind: [InstalledEngine]]?
+
+    func lacks(_ kind: EngineKind, _ majorVersion: Int?) -> Bool {
+        engines.map { $0[kind]?[majorVersion: majorVersion] == nil } ?? false
+    }
 
     /// Whether this is a later report of the same host process.
     package func follows(_ other: HostReport?) -> Bool {
         other.map { incarnation == $0.incarnation && number > $0.number } ?? false
+    }
+}
+
+extension RegionError {
+    static func notInstalled(_ kind: EngineKind, _ majorVersion: Int?, inZone zone: String) -> RegionError {
+        let title = kind.title + (majorVersion.map { " \($0)" } ?? "")
+        return RegionError(
+            "\(title) is not installed on the machine of zone \(zone)",
+            remedy: "run `apt-get install \(kind.package(majorVersion))` there, and restart `borealis host`")
     }
 }

@@ -78,10 +78,12 @@ extension Supervisor {
         try cluster.checkIsFilled()
         let binaries = try setup.installed(cluster.engine, to).binaries
         try checkSettings(of: cluster, suit: to)
-        // The conversion would succeed, but the engine would not start.
-        let isAudited = try setup.metadata.instances(of: cluster.id).contains {
-            $0.settings[ActivityIdentity.setting] != nil
+        let instances = try setup.metadata.instances(of: cluster.id)
+        if let zone = instances.map(\.zone).first(where: { hosts[$0]?.report?.lacks(cluster.engine, to) == true }) {
+            throw RegionError.notInstalled(cluster.engine, to, inZone: zone)
         }
+        // The conversion would succeed, but the engine would not start.
+        let isAudited = instances.contains { $0.settings[ActivityIdentity.setting] != nil }
         if isAudited, let missing = cluster.engine.missingAuditLibrary(binaries: binaries) {
             throw RegionError("the activity stream of \(cluster.id) needs \(missing)", remedy: "install it")
         }
