@@ -322,3 +322,23 @@ def test_commands_say_that_a_cluster_s_version_is_missing(region, older, newer):
         with pytest.raises(Failed, match="--pg-bin"):
             region.command(*command, "--cluster", "trial")
     assert region.status()["clusters"][1]["instances"] == trial["instances"]
+
+
+@pytest.mark.long
+def test_a_machine_that_lacks_a_version_is_avoided(make_region, older, newer):
+    if newer.binaries.startswith("/usr/lib/postgresql/"):
+        pytest.skip("Debian's versions cannot be hidden")
+    both = f"{older.binaries}:{newer.binaries}"
+    machines = Machines(
+        make_region, "--take-over-after", "8s",
+        launcher=lambda zone: ("env", f"BOREALIS_PG_BIN={older.binaries if zone == 'b' else both}"))
+    region = machines.region
+    region.command("instance", "add", "far", "--az", "b")
+    wait_all(region, 2)
+    with pytest.raises(Failed, match="machine of zone b"):
+        region.command("upgrade", "--to", newer.major, "--timeout", 0)
+    region.command("instance", "remove", "far")
+    region.command("upgrade", "--to", newer.major)
+    machines.wait_copies()
+    machines.kill("a")
+    assert machines.find_supervisor() is machines.by_zone["c"]

@@ -74,12 +74,19 @@ extension Supervisor {
         return heartbeat
     }
 
-    /// The order of succession, with hosts that run no writer first. A single host cannot form a majority.
+    /// The order of succession. A host that lacks a cluster's engine would stop that cluster, so it comes last. Of the
+    /// others, those that run no writer come first. A single host cannot form a majority.
     private func successors() throws -> [String] {
         guard canHaveSuccessor else { return [] }
-        let writers = Set(try setup.runnableClusters().compactMap(\.writer))
+        let clusters = try setup.runnableClusters()
+        let writers = Set(clusters.compactMap(\.writer))
         let busy = Set(try setup.metadata.instances().filter { writers.contains($0.id) }.map(\.zone))
-        return hosts.keys.sorted { (busy.contains($0) ? 1 : 0, $0) < (busy.contains($1) ? 1 : 0, $1) }
+        let ranked = hosts.map { zone, host in
+            let report = host.report
+            let lacksEngine = clusters.contains { report?.lacks($0.engine, $0.majorVersion) == true }
+            return (rank: (lacksEngine ? 2 : 0) + (busy.contains(zone) ? 1 : 0), zone: zone)
+        }
+        return ranked.sorted { ($0.rank, $0.zone) < ($1.rank, $1.zone) }.map(\.zone)
     }
 
     /// Copies the files that only the control plane writes, within a few seconds of each change. A change to the key
