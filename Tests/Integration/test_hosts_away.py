@@ -90,3 +90,16 @@ def test_a_cluster_can_be_managed_while_its_instance_is_in_a_lost_zone(make_regi
     until("an event says why the deletion waits", lambda: "until a reader can take over" in str(rds.describe_events()["Events"]), 20)
     with pytest.raises(rds.exceptions.InvalidDBClusterStateFault, match="no available Aurora Replica"):
         rds.failover_db_cluster(**demo)
+
+
+def test_a_new_supervisor_heals_a_frozen_writer(make_region):
+    machines = Machines(make_region, "--take-over-after", "0")
+    region = machines.region
+    keep_only_an_instance_in(region, "c")
+    region.fault("freeze-writer")
+    machines.kill("a")
+    region.command("up", "--detach", "--timeout", 1, check=False)
+    region.wait_nodes("up")
+    region.heal()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE thawed ()")

@@ -115,6 +115,11 @@ extension Supervisor {
     private func heal() throws -> String {
         let healed = faults.withLock { $0 }
         try thaw()
+        // A process on a host outlives the supervisor that froze it.
+        for keeper in keepers where keeper.machine != nil && isSilent(keeper) {
+            guard let id = RoleKind.instance.name(in: keeper.role) else { continue }
+            if (try? signalEngine(of: id, SIGCONT)) != nil { keeper.signal(SIGCONT) }
+        }
         let told = volumeKeepers.filter { ($0.hostsNodes || $0.pid != nil) && $0.heldBy == nil }
         for keeper in keepers { keeper.release() }
         var failure: (any Error)?
