@@ -252,6 +252,27 @@ import Testing
         #expect(try trail.log.newest(9, query).isEmpty)
     }
 
+    @Test func `a search for a cluster finds it however the caller has named it`() throws {
+        let trail = Trail()
+        let arn = "arn:aws:rds:us-east-1:123456789012:cluster:shop"
+        var byID = Self.call("DeleteDBCluster", about: "cluster-ABC")
+        byID.complete(["DBCluster": ["DBClusterIdentifier": "shop"]], of: .rds)
+        var (copy, tagging) = (Self.stranger(), Self.stranger())
+        copy.begin("RestoreDBClusterToPointInTime", ["SourceDBClusterIdentifier": "shop"], of: .rds)
+        tagging.begin("AddTagsToResource", ["ResourceName": .string(arn)], of: .rds)
+        let records = [Self.call(about: "SHOP"), Self.call(about: arn), byID, copy, tagging]
+        for record in records { try trail.add(record, at: "2026-12-20T01:00:00Z") }
+        var (snapshot, topic) = (Self.stranger(), Self.stranger())
+        snapshot.begin("DeleteDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "rds:shop"], of: .rds)
+        topic.begin("TagResource", ["ResourceArn": "arn:aws:sns:r:1:Shop"], of: .sns)
+        for record in [snapshot, topic] { try trail.add(record, at: "2026-12-20T02:00:00Z") }
+        for (name, count) in [("shop", 5), ("Shop", 5), (arn, 5), ("rds:shop", 1), ("arn:aws:sns:r:1:Shop", 1)] {
+            var query = AuditQuery()
+            query.attributes = [.resourceName: name]
+            #expect(try trail.log.newest(9, query).count == count, "\(name)")
+        }
+    }
+
     @Test func `a search for a master key includes its creation`() throws {
         let trail = Trail()
         var making = Self.call("CreateKey", of: .kms)

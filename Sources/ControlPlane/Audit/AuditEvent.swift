@@ -23,6 +23,9 @@ package struct AuditEvent: Decodable, Sendable {
         var keyMetadata: Key?
         /// Identifies a new security group, for the same reason.
         var groupId: String?
+        /// The name of what the caller may have given by its resource id.
+        var dBClusterIdentifier: String?
+        var dBInstanceIdentifier: String?
     }
 
     package let eventID: String
@@ -58,9 +61,16 @@ package struct AuditEvent: Decodable, Sendable {
     var time: Timestamp { Timestamp(iso8601: eventTime) ?? Timestamp(seconds: 0) }
 
     private static let resourceTypes = [
-        "dBClusterIdentifier": "AWS::RDS::DBCluster",
-        "dBInstanceIdentifier": "AWS::RDS::DBInstance",
-        "dBClusterSnapshotIdentifier": "AWS::RDS::DBClusterSnapshot",
+        "dBClusterIdentifier": clusterType,
+        "sourceDBClusterIdentifier": clusterType,
+        "newDBClusterIdentifier": clusterType,
+        "dBInstanceIdentifier": instanceType,
+        "newDBInstanceIdentifier": instanceType,
+        "dBClusterSnapshotIdentifier": snapshotType,
+        "snapshotIdentifier": snapshotType,
+        "sourceDBClusterSnapshotIdentifier": snapshotType,
+        "targetDBClusterSnapshotIdentifier": snapshotType,
+        "globalClusterIdentifier": "AWS::RDS::GlobalCluster",
         "dBClusterEndpointIdentifier": "AWS::RDS::DBClusterEndpoint",
         "dBClusterParameterGroupName": "AWS::RDS::DBClusterParameterGroup",
         "dBParameterGroupName": "AWS::RDS::DBParameterGroup",
@@ -72,7 +82,6 @@ package struct AuditEvent: Decodable, Sendable {
         "name": "AWS::SecretsManager::Secret",
         "keyId": keyType,
         "targetKeyId": keyType,
-        resourceARN: "AWS::RDS::DBCluster",
         "aliasName": "AWS::KMS::Alias",
         "groupId": groupType,
         "subnetId": "AWS::EC2::Subnet",
@@ -85,26 +94,55 @@ package struct AuditEvent: Decodable, Sendable {
     private static let groupType = "AWS::EC2::SecurityGroup"
     private static let keyType = "AWS::KMS::Key"
     private static let topicType = "AWS::SNS::Topic"
-    private static let resourceARN = "resourceArn"
+    private static let rdsPrefix = "AWS::RDS::"
+    private static let clusterType = "AWS::RDS::DBCluster"
+    private static let instanceType = "AWS::RDS::DBInstance"
+    private static let snapshotType = "AWS::RDS::DBClusterSnapshot"
+    /// For parameters that take the ARN of any resource, by the part before its name.
+    private static let typesInARNs = [
+        "cluster": "DBCluster", "db": "DBInstance", "cluster-snapshot": "DBClusterSnapshot",
+        "cluster-endpoint": "DBClusterEndpoint", "cluster-pg": "DBClusterParameterGroup", "pg": "DBParameterGroup",
+        "subgrp": "DBSubnetGroup", "es": "EventSubscription", "global-cluster": "GlobalCluster",
+    ].mapValues { rdsPrefix + $0 }
 
-    /// The resources that the call's parameters name.
+    /// The resources that the call names, each once.
     package var resources: [(type: String, name: String)] {
-        var found = (requestParameters ?? [:]).compactMap { parameter, value -> (type: String, name: String)? in
-            guard let type = Self.resourceTypes[parameter], let name = value.text else { return nil }
-            // Some SNS parameters share their names with those of other services.
-            if eventSource == "sns.amazonaws.com" { return (Self.topicType, name) }
-            // The last component of a cluster's ARN is the name that other calls use.
-            guard parameter == Self.resourceARN else { return (type, name) }
-            return name.hasPrefix("arn:aws:rds:") ? (type, String(name.split(separator: ":").last ?? "")) : nil
+        var found = (requestParameters ?? [:]).compactMap { parameter, value in
+            value.text.flatMap { resource(parameter, $0) }
         }
         if let key = responseElements?.keyMetadata { found.append((Self.keyType, key.keyId)) }
-        // A deletion names the group in both the request and the response.
-        if let group = responseElements?.groupId, eventSource == "ec2.amazonaws.com",
-            !found.contains(where: { $0.name == group })
-        {
+        if let group = responseElements?.groupId, eventSource == "ec2.amazonaws.com" {
             found.append((Self.groupType, group))
         }
-        return found.sorted { $0.type < $1.type }
+        if let name = responseElements?.dBInstanceIdentifier {
+            found.append((Self.instanceType, name))
+        } else if let name = responseElements?.dBClusterIdentifier {
+            found.append((Self.clusterType, name))
+        }
+        var seen: Set<[String]> = []
+        return found.filter { seen.insert([$0.type, $0.name]).inserted }.sorted { $0 < $1 }
+    }
+
+    /// Whether the call names this resource.
+    func names(_ text: String) -> Bool {
+        resources.contains { $0.name == ($0.type.hasPrefix(Self.rdsPrefix) ? Self.rdsResource(text).name : text) }
+    }
+
+    private func resource(_ parameter: String, _ text: String) -> (type: String, name: String)? {
+        let takesARN = ["resourceArn", "resourceName"].contains(parameter)
+        let known = Self.resourceTypes[parameter]
+        guard takesARN || known != nil else { return nil }
+        // Some SNS parameters share their names with those of other services.
+        if eventSource == "sns.amazonaws.com" { return (Self.topicType, text) }
+        let rds = Self.rdsResource(text)
+        return (known ?? rds.type).map { ($0, $0.hasPrefix(Self.rdsPrefix) ? rds.name : text) }
+    }
+
+    /// RDS accepts a name in any case or as an ARN, which must not hide a call from a search. A name may have colons.
+    private static func rdsResource(_ text: String) -> (type: String?, name: String) {
+        let parts = text.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false)
+        guard text.hasPrefix("arn:aws:rds:"), parts.count == 7 else { return (nil, text.lowercased()) }
+        return (typesInARNs[String(parts[5])], parts[6].lowercased())
     }
 }
 
@@ -139,22 +177,22 @@ package struct AuditQuery: Sendable {
         if let end, Timestamp(end).seconds < seconds { return false }
         if hasError, event.errorCode == nil { return false }
         if !hasData, !event.isManagement { return false }
-        return attributes.allSatisfy { Self.values(of: $0.key, event).contains($0.value) }
+        return attributes.allSatisfy { Self.has(event, $0.key, $0.value) }
     }
 
     func begins(after day: String) -> Bool { start.map { Timestamp($0).day > day } ?? false }
     func ends(before day: String) -> Bool { end.map { Timestamp($0).day < day } ?? false }
 
-    private static func values(of attribute: Attribute, _ event: AuditEvent) -> [String] {
+    private static func has(_ event: AuditEvent, _ attribute: Attribute, _ value: String) -> Bool {
         switch attribute {
-        case .id: [event.eventID]
-        case .name: [event.eventName]
-        case .source: [event.eventSource]
-        case .readOnly: ["\(event.readOnly)"]
-        case .user: event.user.map { [$0] } ?? []
-        case .accessKey: event.accessKey.map { [$0] } ?? []
-        case .resourceType: event.resources.map(\.type)
-        case .resourceName: event.resources.map(\.name)
+        case .id: event.eventID == value
+        case .name: event.eventName == value
+        case .source: event.eventSource == value
+        case .readOnly: "\(event.readOnly)" == value
+        case .user: event.user == value
+        case .accessKey: event.accessKey == value
+        case .resourceType: event.resources.contains { $0.type == value }
+        case .resourceName: event.names(value)
         }
     }
 }
