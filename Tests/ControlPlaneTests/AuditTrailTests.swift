@@ -335,6 +335,15 @@ import Testing
         #expect(try trail.files() == ["2026-12-20.001.jsonl", "2026-12-21.001.jsonl"] + strays.sorted())
     }
 
+    @Test func `the count of dropped records is written at the end`() throws {
+        let scratch = Trail()
+        let trail = AuditTrail(directory: scratch.log.directory, hasReads: true, logger: ServiceFixture.logger)
+        // Enough even if another hour begins.
+        for _ in 0...2 * AuditQueue.strangersPerHourMax { trail.note(Self.stranger()) }
+        trail.close()
+        #expect(try scratch.log.newest(2000, AuditQuery()).contains { $0.eventName == "RecordsOmitted" })
+    }
+
     @Test func `refused reads are recorded even when read logging is off`() throws {
         let scratch = Trail()
         let trail = AuditTrail(

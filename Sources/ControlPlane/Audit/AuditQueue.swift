@@ -15,6 +15,7 @@ package struct AuditQueue: Sendable {
     private var strangers = (hour: "", count: 0)
     /// Dropped records that the trail does not account for yet.
     private var unreported = 0
+    private var lastDropped: AuditRecord?
     /// Records dropped since the process started.
     package private(set) var omitted = 0
 
@@ -39,14 +40,19 @@ package struct AuditQueue: Sendable {
         guard waiting.count < Self.recordsMax, admits(record) else {
             omitted += 1
             unreported += 1
+            lastDropped = record
             return false
         }
-        if unreported > 0 {
-            waiting.append(record.replacing(unreported))
-            unreported = 0
-        }
+        reportOmitted()
         waiting.append(record)
         return isFirst
+    }
+
+    /// Queues the count of the records that were dropped since the last one, if there are any.
+    package mutating func reportOmitted() {
+        guard let last = lastDropped.take() else { return }
+        waiting.append(last.replacing(unreported))
+        unreported = 0
     }
 
     package mutating func removeFirst(_ count: Int) { waiting.removeFirst(count) }

@@ -61,11 +61,19 @@ package final class AuditTrail: Sendable {
 
     /// Writes the queued records before the process exits.
     package func close() {
-        var reason = "too many calls to record"
-        do { try flush() } catch { reason = "\(error)" }
-        let lost = queue.withLock { $0.untold }
-        guard lost > 0 else { return }
-        logger.error("the audit trail is missing API calls", metadata: ["calls": "\(lost)", "reason": "\(reason)"])
+        do {
+            try flushAll()
+        } catch {
+            let lost = queue.withLock { $0.untold }
+            logger.error("the audit trail is missing API calls", metadata: ["calls": "\(lost)", "reason": "\(error)"])
+        }
+    }
+
+    /// Like `flush`, followed by the count of dropped records, which otherwise waits for the next call.
+    private func flushAll() throws {
+        try flush()
+        queue.withLock { $0.reportOmitted() }
+        try flush()
     }
 
     private func writeAll() {
@@ -73,7 +81,7 @@ package final class AuditTrail: Sendable {
         while true {
             bell.wait()
             do {
-                try flush()
+                try trouble == nil ? flush() : flushAll()
                 if trouble != nil { logger.notice("audit trail writes have resumed") }
                 trouble = nil
             } catch {
