@@ -239,9 +239,11 @@ def test_samples_outlive_the_control_plane(api, watch):
 
 
 @pytest.mark.long
-def test_an_alarm_keeps_its_state_when_the_samples_are_lost(api, watch, name):
+@pytest.mark.parametrize("threshold, rule", [
+    (0, {"EvaluationPeriods": 2, "TreatMissingData": "notBreaching"}), (2, {"Statistic": "SampleCount", "Period": 120})])
+def test_an_alarm_keeps_its_state_when_the_samples_are_lost(api, watch, name, threshold, rule):
     """As after a takeover by another machine."""
-    put(watch, name, 0, "demo-1", EvaluationPeriods=2, TreatMissingData="notBreaching")
+    put(watch, name, threshold, "demo-1", **rule)
     state(watch, name, "ALARM")
     before = alarm(watch, name)["StateUpdatedTimestamp"]
     with down(api):

@@ -118,7 +118,10 @@ actor MetricWatch {
         }
         let verdict = alarm.rule.evaluate(found.map { $0?.value })
         let isSame = verdict.state == nil || verdict.state == alarm.state
-        let isPremature = verdict.isAssumed && lacksHistory(alarm, at: minute)
+        let isLow = [.less, .lessOrEqual].contains(alarm.comparison) ? verdict.state == .alarm : verdict.state == .ok
+        // A period that lacks some samples has too low a total.
+        let isUndercounted = isLow && alarm.period > 60 && ["Sum", "SampleCount"].contains(alarm.statistic)
+        let isPremature = (verdict.isAssumed || isUndercounted) && lacksHistory(alarm, at: minute)
         guard alarm.isUnchecked == true || alarm.reason == Self.unreadable || !(isSame || isPremature) else { return }
         let reason = AlarmReason(alarm, verdict, found)
         try await set(verdict.state, of: alarm, reason: reason.text, data: reason.data)
