@@ -52,6 +52,7 @@ import Testing
         #expect(try await counts(60) == [-60: 1, 0: 2, 60: 2, 3600: 1])
         #expect(try await counts(300) == [-300: 1, 0: 4, 3600: 1])
         #expect(try await counts(1, afterDays: 8) == nil)
+        #expect([6, 8, 90].map { LoadRecorder.finestPeriod(atAge: $0 * 86400) } == [1, 60, 3600])
         #expect(try await counts(86400, afterDays: 90) == [-86400: 1, 0: 5])
         #expect(try await counts(86400, afterDays: 95) == nil)
     }

@@ -197,7 +197,8 @@ struct InsightsService: HandlerService {
             start.seconds >= 0
         else { throw .invalidValue("StartTime must be in 1970 or later and before EndTime.") }
         let (first, last) = (Int(start.seconds), Int((end.milliseconds + 999) / 1000))
-        let fitting = Self.periods.first { (last - first) / $0 <= Self.usualPointsMax }
+        let finest = LoadRecorder.finestPeriod(atAge: Int(Timestamp.now.seconds) - first)
+        let fitting = Self.periods.first { $0 >= finest && (last - first) / $0 <= Self.usualPointsMax }
         let period = input.integer("PeriodInSeconds") ?? fitting ?? 86400
         guard Self.periods.contains(period) else {
             throw .invalidValue("PeriodInSeconds must be 1, 60, 300, 3600 or 86400.")

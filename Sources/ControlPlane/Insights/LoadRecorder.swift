@@ -123,6 +123,11 @@ package actor LoadRecorder {
         }
     }
 
+    /// The shortest period, in seconds, in which load of this age in seconds can still be had.
+    package static func finestPeriod(atAge age: Int) -> Int {
+        (resolutions.last { age <= $0.daysMax * 86400 } ?? resolutions[0]).seconds
+    }
+
     /// - Parameters:
     ///   - seconds: since 1970, aligned to whole periods
     ///   - period: in seconds; 1 or a whole number of minutes
