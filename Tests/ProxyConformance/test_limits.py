@@ -279,6 +279,9 @@ def test_idle_mysql_clients(maria_impatient):
     text = maria_impatient.config.read_text()
     maria_impatient.config.write_text(text.replace("pool: {", "pool: {idle_client_timeout_seconds: 1, "))
     maria_impatient.restart_proxy()
+    with contextlib.closing(maria_impatient.connect()) as stalled:
+        stalled._sock.sendall((1 << 20).to_bytes(4, "little") + b"\3SELECT 1" + b" " * (1 << 19))
+        assert until(lambda: str(stalled.thread_id()) not in [c["client"] for c in maria_impatient.show("clients")], 10)
     in_transaction, busy = maria_impatient.connect(), maria_impatient.connect()
     in_transaction.begin()
     maria_impatient.value(in_transaction, "SELECT 1")

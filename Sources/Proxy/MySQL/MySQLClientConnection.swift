@@ -41,7 +41,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     override var peer: RelayEnd? { backend }
     var isPinned: Bool { session?.isPinned ?? false }
     override var isInTransaction: Bool { session?.isInTransaction ?? false }
-    override var owesAnswer: Bool { backend?.session?.isQuiet == false }
+    override var owesAnswer: Bool {
+        guard let backend, backend.session?.isQuiet == false else { return false }
+        return !(session?.isAwaited == true && backend.isWritable)
+    }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {
         super.init(listener: listener, group: group, loop: loop, stage: .silent)

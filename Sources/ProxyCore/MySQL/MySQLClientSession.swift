@@ -208,6 +208,8 @@ public final class MySQLClientSession {
     public var isLinked: Bool { backend != nil }
     public var isInTransaction: Bool { backend?.isInTransaction ?? false }
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
+    /// The server cannot go on without the client: it reads half a command, or a file.
+    public var isAwaited: Bool { bodyRemaining > 0 || bodyContinues || backend?.takesFile == true && !fileEnded }
     /// Whether the backend is held for a reason other than a transaction or a pin.
     var isHeld: Bool { hasPassingState || bodyRemaining > 0 || bodyContinues }
     /// Without autocommit, MySQL keeps metadata locks until a COMMIT, even if it reports no transaction.
