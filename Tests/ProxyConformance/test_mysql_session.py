@@ -65,14 +65,15 @@ def test_the_initial_query_outlasts_clients(maria):
 
     def shown():
         with maria.connect() as c:
-            return one(c, "SELECT @@lock_wait_timeout")
+            return one(c, "SELECT @@lock_wait_timeout + @offset")
 
-    maria.reload_proxy(text.replace("max_connections: 4", "init_query: SET lock_wait_timeout = 77, max_connections: 1"))
+    maria.reload_proxy(text.replace("max_connections: 4", "init_query: 'SET lock_wait_timeout = 70, @offset = 7', max_connections: 1"))
     try:
         assert until(lambda: shown() == 77, 10)
-        for statement in "SET lock_wait_timeout = 5", "CREATE TEMPORARY TABLE gone (x int)":
+        for statement in "SET lock_wait_timeout = 5", "SET @offset = NULL", "CREATE TEMPORARY TABLE gone (x int)":
             with maria.connect() as c:
                 run(c, statement)
+                assert (one(c, "SELECT @offset") is None) == ("NULL" in statement)
             assert shown() == 77, statement
     finally:
         maria.reconfigure(text)

@@ -213,6 +213,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         // Only MariaDB reports the log position after a write to its clients.
         session.splitsReads = listener.splitsReads && greeting.version.contains("MariaDB")
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
+        session.hasInitialQuery = group.configuration.pool.initQuery != nil
         session.onStatement = statementLog()
         session.nextStatement = self.session?.nextStatement ?? 1
         session.knowsDatabase = { [unowned self] in

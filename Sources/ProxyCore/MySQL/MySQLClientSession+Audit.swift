@@ -102,7 +102,10 @@ extension MySQLClientSession {
                 // Not replayed: the client may lack the privilege to set it.
                 if setting != variables[name] ?? settings.content.variables[name] { pin(.unknownSetting) }
             default:
-                guard let value = row[2] else { continue }
+                guard let value = row[2] else {
+                    if hasInitialQuery, name.isASCII { variables["@" + name] = "NULL" }
+                    continue
+                }
                 let literal = MySQLText.literal(
                     hex: value, type: row[3] ?? "", characterSet: row[4] ?? "", collation: collations[name] ?? "")
                 // The table shows a name's bytes that are not UTF-8 as question marks.

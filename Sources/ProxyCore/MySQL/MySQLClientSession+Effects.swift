@@ -146,7 +146,7 @@ extension MySQLClientSession {
             registry.accept(names: text)
             content.set(names: text)
         case .userVariable(let name, let constant):
-            content.variables["@" + name] = constant.lowercased() == "null" ? nil : constant
+            content.variables["@" + name] = constant.lowercased() == "null" && !hasInitialQuery ? nil : constant
         case .forget(let name): content.variables[name] = nil
         case .prepare(let name, let text): content.prepared[name] = text
         case .deallocate(let name): content.prepared[name] = nil

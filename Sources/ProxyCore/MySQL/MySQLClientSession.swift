@@ -118,6 +118,8 @@ public final class MySQLClientSession {
     public internal(set) var pinnedBy = ""
     /// Reasons that are configured not to pin, even though another client may then see this one's state.
     public var excusedPins: PinReasons = []
+    /// Whether the pool has an initial query, so that a user variable need not be NULL to begin with.
+    public var hasInitialQuery = false
     /// Transient server state that cannot be replayed.
     var oneShot = false
     var openCursors: Set<UInt32> = []
