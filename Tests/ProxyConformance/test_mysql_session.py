@@ -235,6 +235,16 @@ def test_procedures_with_effects_on_the_session(maria):
     assert maria.no_pins()
 
 
+def test_a_procedure_may_set_what_its_caller_may_not(maria):
+    maria.primary.run("CREATE PROCEDURE app.unlogged() BEGIN SET sql_log_bin = 0; SET sql_log_bin = 1; END")
+    with maria.connect() as c:
+        run(c, "CALL unlogged()")
+        for _ in range(3):
+            churn(maria)
+            assert one(c, "SELECT @@sql_log_bin") == 1
+    assert maria.no_pins()
+
+
 def test_use_and_lost_databases(maria):
     c = maria.connect(database=None)
     assert one(c, "SELECT DATABASE()") is None

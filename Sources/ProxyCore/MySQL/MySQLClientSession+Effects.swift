@@ -70,6 +70,10 @@ extension MySQLClientSession {
         _ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession
     ) {
         let succeeded = report.error == nil
+        // A procedure has its definer's privileges, which a replay on another backend would lack.
+        if effects.flags.contains(.calls), report.track.variables.contains(where: { Self.isPrivileged($0.name) }) {
+            pin(.processState)
+        }
         noteTrack(backend) { name in
             effects.statementVariables.contains(name)
                 || (succeeded && effects.setsNames && MySQLSettings.isCoveredByNames(name))
@@ -220,6 +224,15 @@ extension MySQLClientSession {
             }
         }
         backend.clearTrack()
+    }
+
+    private static func isPrivileged(_ name: String) -> Bool {
+        switch name {
+        case "sql_log_bin", "sql_log_off", "gtid_domain_id", "server_id", "pseudo_thread_id": true
+        // In MySQL.
+        case "sql_require_primary_key", "default_table_encryption", "default_collation_for_utf8mb4": true
+        default: name.hasPrefix("binlog_")
+        }
     }
 
     /// Values that belong to one statement, or to the proxy.
