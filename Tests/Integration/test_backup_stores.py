@@ -26,7 +26,7 @@ from moto.server import ThreadedMotoServer, create_backend_app
 from harness import conda
 from harness.cluster import remove
 from harness.image import FullDisk
-from harness.region import Failed, cluster_command, free_port, moment, until
+from harness.region import Failed, cluster_command, free_port, moment, run_in_engine, until
 from test_backup import connect, query, restore, verify
 
 
@@ -358,6 +358,28 @@ def test_a_restore_that_does_not_fit_costs_no_restore_points(make_region):
         assert shutil.disk_usage(region.directory).free > 200 << 20
         assert not region.has_logged("deleting all but the newest backups")
         region.down()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_restore_outgrows_the_disk_of_its_instance(make_region):
+    region = make_region(arguments=["--no-api", "--group-bytes", "32M"])
+    region.up()
+    digest = "SELECT md5(pg_read_binary_file('text', 400000000, 100000)), md5(pg_read_binary_file('noise', 400000000, 100000))"
+    with region.connect() as connection:
+        run_in_engine(connection, "seq 60000000 >text && dd if=/dev/urandom of=noise bs=1M count=500 conv=fsync")
+        expected = connection.execute(digest).fetchone()
+    region.command("backup", "create", "large")
+    disk = FullDisk(region.directory / "instances/copy-1", 400)
+    disk.directory.mkdir(mode=0o711)
+    disk.mount()
+    try:
+        result = region.command("backup", "restore", "copy", "--snapshot", "large", "--json")
+        assert query(json.loads(result.stdout)["url"], digest) == expected
+        assert not region.has_logged("the clusters need")
+    finally:
+        region.destroy(keep=True)
+        disk.close()
 
 
 @pytest.mark.long

@@ -14,7 +14,9 @@ package enum Fill {
         let restore = try VolumeRestore(
             command.origin, keys: LocalKeyring(path: command.keyring, create: false),
             environment: ProcessInfo.processInfo.environment, staging: command.staging)
-        var last = ""
+        var (last, doesEvictionHelp) = ("", true)
+        let instance = URL(fileURLWithPath: command.staging).deletingLastPathComponent().path
+        func hasRoom() -> Bool { DiskRoom(instance)?.isAmple != false }
         try restore.run(
             into: command.root, owner: command.account.map { ($0.uid, $0.gid) } ?? (-1, -1)
         ) { text in
@@ -22,6 +24,9 @@ package enum Fill {
             last = text
             print(text)
             fflush(nil)
+            // The cache would let writes take the disk down to where `followRestoration` ends the restore.
+            if doesEvictionHelp { waitUntil(timeout: .seconds(10), hasRoom) }
+            doesEvictionHelp = hasRoom()
         }
     }
 }

@@ -20,6 +20,8 @@ struct DiskRoom {
 
     /// Whether this many bytes fit without using the reserve.
     func has(_ bytes: UInt64) -> Bool { free >= reserve + bytes }
+    /// Whether the reserve is well out of reach. Caches evict until twice the reserve is free.
+    var isAmple: Bool { has(reserve / 2) }
     /// Whether a temporary file fits, and leaves the storage nodes enough for their next layers.
     func lends(_ bytes: UInt64) -> Bool { free >= reserve / 8 + bytes }
     /// Whether space is so low that expendable data should be deleted.
