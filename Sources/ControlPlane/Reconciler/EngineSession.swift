@@ -66,6 +66,7 @@ struct EngineSession: Sendable {
         let output: String
         switch kind {
         case .postgres:
+            let exemptions = PostgresEngine.exemptions(majorVersion: offer.majorNumber).map { " -c \($0)=\($1)" }
             output = try ProgramRun(
                 "\(offer.binaries)/psql",
                 arguments: [
@@ -75,7 +76,8 @@ struct EngineSession: Sendable {
                 ],
                 environment: [
                     "PGPASSWORD": password, "PGCONNECT_TIMEOUT": Self.connectSeconds,
-                    "PGOPTIONS": Self.postgresOptions, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": authorityFile,
+                    "PGOPTIONS": Self.postgresOptions + exemptions.joined(), "PGSSLMODE": "verify-full",
+                    "PGSSLROOTCERT": authorityFile,
                 ], input: sql
             ).text()
         case .mariadb:

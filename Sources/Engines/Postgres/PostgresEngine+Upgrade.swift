@@ -16,6 +16,8 @@ extension PostgresEngine {
                 // They do not run `PostgresStartScript`, which makes room for the slots and origins that exist.
                 "wal_level=logical", "max_replication_slots=10000",
             ]
+            // A login trigger would find its tables still empty.
+            if major ?? 0 >= 17 { options.append("event_triggers=off") }
             if major ?? 0 >= 18 { options += ["max_active_replication_origins=10000", "io_method=sync"] }
             return options.map { "-c \($0)" }.joined(separator: " ")
         }

@@ -258,8 +258,7 @@ package final class PostgresLink: EngineLink {
 
     static func startupMessage(user: String, database: String = "postgres", majorVersion: Int?) -> ByteBuffer {
         var pairs = [("user", user), ("database", database)] + settings.map { ($0.key, $0.value) }
-        // A user's login trigger must not refuse or record our sessions. Older versions reject these settings.
-        if majorVersion ?? 0 >= 17 { pairs += [("event_triggers", "off"), ("transaction_timeout", "0")] }
+        pairs += PostgresEngine.exemptions(majorVersion: majorVersion)
         var message = ByteBuffer()
         StartupParameters(pairs: pairs).write(to: &message)
         return message
@@ -335,5 +334,13 @@ package final class PostgresLink: EngineLink {
         case "3D000": EngineError(problem, remedy: "create it on the writer", cause: .databaseMissing)
         default: EngineError(problem, remedy: "see its log")
         }
+    }
+}
+
+extension PostgresEngine {
+    /// Settings for the region's own sessions, which a user's login trigger must not refuse or record. Older versions
+    /// reject them.
+    package static func exemptions(majorVersion: Int?) -> [(String, String)] {
+        majorVersion ?? 0 >= 17 ? [("event_triggers", "off"), ("transaction_timeout", "0")] : []
     }
 }
