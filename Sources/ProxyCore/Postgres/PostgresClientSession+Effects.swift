@@ -217,7 +217,10 @@ extension PostgresClientSession {
         var values = settings.values
         for (name, value) in reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
-            if values[key] != nil { values[key] = .value(value) }
+            // Reports are in the client's encoding, and startup parameters are not converted.
+            if values[key] != nil, value.isASCII || reported["client_encoding"] == "UTF8" {
+                values[key] = .value(value)
+            }
         }
         settings = SessionSettings(values)
         base = settings
