@@ -7,8 +7,10 @@ import contextlib
 import json
 import os
 import signal
+import struct
 import time
 import zlib
+from unittest import mock
 
 import aws_encryption_sdk
 import pytest
@@ -250,6 +252,23 @@ def test_alter_system_keeps_its_libraries_but_does_not_divert_the_stream(api, po
         ask(api, postgres, "ALTER SYSTEM RESET ALL")
 
 
+def execute_in_bulk(api, cluster, statement, numbers):
+    """Sends `COM_STMT_BULK_EXECUTE`, as MariaDB's own drivers do for a batch."""
+    def pack(layout, *fields, real=struct.pack):
+        if layout == "<iIB23s":
+            # The handshake of a MariaDB client with the capability for it.
+            fields = (fields[0] & ~1, *fields[1:3], bytes(19) + real("<I", 4))
+        return real(layout, *fields)
+    with mock.patch("struct.pack", pack):
+        connection = connect(api, cluster)
+    with contextlib.closing(connection):
+        connection._execute_command(0x16, statement)
+        prepared, _, _ = (connection._read_packet().get_all_data() for _ in range(3))
+        rows = b"".join(struct.pack("<Bi", 0, number) for number in numbers)
+        connection._execute_command(0xFA, prepared[1:5] + struct.pack("<HH", 128, 3) + rows)
+        connection._read_ok_packet()
+
+
 @pytest.mark.long
 def test_mariadb(api, maria, key):
     with streaming(api, maria, key) as reader:
@@ -261,6 +280,10 @@ def test_mariadb(api, maria, key):
         assert "a-secret" not in made["commandText"] and (made["dbUserName"], made["class"]) == ("app", "MAIN")
         assert reader.find(commandText="nowhere")["exitCode"] == "1146"
         reader.find(commandText="DROP USER watched")
+        ask(api, maria, "CREATE TABLE batched (n int)")
+        execute_in_bulk(api, maria, "INSERT INTO batched VALUES (?)", [1, 2])
+        assert ask(api, maria, "SELECT count(*) FROM batched") == 2
+        assert reader.find(objectName="batched", command="WRITE")["dbUserName"] == "app"
         assert not [event for event in reader.events if (event.get("dbUserName") or "").startswith("borealis")]
         check_checkpoints(reader)
 

@@ -208,6 +208,15 @@ import Testing
         #expect(events.allSatisfy { $0["logTime"] as? String == "2026-12-20 14:03:00+00" })
     }
 
+    @Test func `the tables that MariaDB's clients write to are reported`() throws {
+        let records = [
+            "app,10.0.0.9,5,9,WRITE,shop,item,", "app,10.0.0.9,5,9,READ,shop,other,",
+            "borealis_link,localhost,7,1,WRITE,mysql,borealis_heartbeat,", "<replication_slave>,,8,1,WRITE,shop,item,",
+        ]
+        let (events, _) = try read(.mariadb, records.map { "20261220 14:03:00,vm,\($0)" })
+        #expect(events.map { [$0["class"] as? String, $0["objectName"] as? String] } == [["AUX", "item"]])
+    }
+
     // MARK: - Spooling
 
     @Test func `the hash of a new MariaDB password is masked`() throws {

@@ -8,7 +8,7 @@ struct ActivityEvent {
     /// Longer text is truncated: a statement can be a gigabyte long, but a Kinesis record holds one megabyte.
     static let textBytesMax = 64 << 10
 
-    /// `READ`, `WRITE`, `DDL` and so on for PostgreSQL; always `MAIN` for MariaDB.
+    /// `READ`, `WRITE`, `DDL` and so on for PostgreSQL; for MariaDB `MAIN`, or `AUX` for a statement's table.
     var kind = "MISC"
     var command = ""
     var text: String?

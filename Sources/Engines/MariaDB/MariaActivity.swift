@@ -4,17 +4,24 @@ internal import ClientText
 
 /// Parses MariaDB's client activity from the file of the `server_audit` plugin.
 ///
+/// The plugin does not log a batch that a driver sends as `COM_STMT_BULK_EXECUTE`. The record of the table that it
+/// writes to is its only trace.
+///
 /// <https://mariadb.com/kb/en/mariadb-audit-plugin-log-format/>
 struct MariaActivity: ActivityReader {
     /// Options for the command line. No client can change them in a running server: that takes SUPER.
     static func options(file: String) -> [String] {
         [
             "plugin-load-add=server_audit", "server-audit=FORCE_PLUS_PERMANENT", "server-audit-logging=ON",
-            "server-audit-events=CONNECT,QUERY", "server-audit-output-type=file", "server-audit-file-path=\(file)",
+            "server-audit-events=CONNECT,QUERY,TABLE", "server-audit-output-type=file",
+            "server-audit-file-path=\(file)",
             "server-audit-file-rotations=0", "server-audit-query-log-limit=\(ActivityEvent.textBytesMax)",
             "server-audit-excl-users=", "server-audit-incl-users=",
         ].map { "--\($0)" }
     }
+
+    /// Those of replay and of the `init_file`.
+    private static let serverUsers: Set = ["<replication_slave>", "system user", "boot", ""]
 
     /// The user that readers log in as.
     let replicationUser: String?
@@ -29,7 +36,7 @@ struct MariaActivity: ActivityReader {
             host: host, version: version, type: "MySQL", service: "Amazon Aurora MySQL", dbProtocol: "MySQL")
     }
 
-    /// `20261220 14:03:00,HOST,app,10.0.0.7,12,345,QUERY,shop,'SELECT \'x\'',0`
+    /// `20261220 14:03:00,HOST,app,10.0.0.7,12,345,QUERY,shop,'SELECT \'x\'',0`, or `…,345,WRITE,shop,item,`
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText) {
         let fields = record.split(separator: 44, maxSplits: 8, omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self).boundingMarks }
@@ -42,13 +49,19 @@ struct MariaActivity: ActivityReader {
             return text.add(event, of: server)
         }
         let code = String(fields[8][fields[8].index(after: comma)...])
-        let isLoggedIn = code == "0" || fields[6] == "QUERY"
+        let isOfTable = code.isEmpty
+        let isLoggedIn = code == "0" || fields[6] == "QUERY" || isOfTable
         if isLoggedIn, isOwn(user: fields[2], host: fields[3]) { return }
+        if isOfTable, fields[6] == "READ" || fields[3].isEmpty && Self.serverUsers.contains(fields[2]) { return }
         latestTime = Self.time(fields[0]) ?? latestTime
         event.time = latestTime
         (event.user, event.host, event.session) = (fields[2], fields[3], fields[4])
         event.statement = Int(fields[5]) ?? 0
         (event.command, event.database) = (fields[6], fields[7])
+        if isOfTable {
+            (event.kind, event.objectType, event.objectName) = ("AUX", "TABLE", String(fields[8][..<comma]))
+            return text.add(event, of: server)
+        }
         event.text = String(fields[8][..<comma].dropFirst().dropLast())
         // The plugin masks passwords, but not their unsalted hashes, which the control plane sends.
         if event.text?.hasPrefix("ALTER USER") == true { event.text?.replace(/\*[0-9A-F]{40}/, with: "*****") }
