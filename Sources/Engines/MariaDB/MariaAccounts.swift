@@ -127,7 +127,8 @@ struct MariaAccounts {
         // Under a reuse policy, MySQL would refuse the password that an account already has.
         let forgetting =
             "DELETE FROM mysql.password_history WHERE User IN ('\(administrator)', '\(Self.watcher)');"
-        let statements = flavour == .mariadb ? accounts + [mariaGrants] : [forgetting] + accounts
+        let patience = "SET SESSION max_statement_time = 0;"
+        let statements = flavour == .mariadb ? [patience] + accounts + [mariaGrants] : [forgetting] + accounts
         return (statements + ["SHUTDOWN;\n"]).joined(separator: "\n")
     }
 

@@ -67,3 +67,10 @@ def test_a_clone_has_the_indexes_of_tables_that_ask_to_delay_them(make_maria):
         connection.execute("CREATE TABLE d.synced (n INT)")
     with Connection(json.loads(region.command("clone", "copy", "--json").stdout)["url"]) as connection:
         assert [connection.value(f"SELECT COUNT(*) FROM {table} FORCE INDEX (n) WHERE n < 0") for table in tables] == ["10", "10"]
+
+
+@pytest.mark.long
+def test_a_clone_ignores_a_timeout_while_it_is_set_up(make_maria):
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    region.command("clone", "spare", "--set", "max_statement_time=0.000001")
