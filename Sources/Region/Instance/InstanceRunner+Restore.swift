@@ -69,8 +69,8 @@ extension InstanceRunner {
 
     /// - Parameter alternative: what the user can do if the recovery fails
     private func recover(_ launch: Launch, _ attachment: Attachment, alternative: String?) throws {
-        state.withLock { $0.progress = "the engine is recovering the data" }
         let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
+            showProgress(of: process, as: "the engine is recovering the data")
             startThread("restore") { [self] in endIfItServes(process, root: attachment.root) }
         }
         try killLeftovers()
@@ -78,6 +78,21 @@ extension InstanceRunner {
             throw RegionError(
                 "\(ExitReason.recovery) with \(exit): \(LogFile.lastLine(of: engine.logFile))",
                 remedy: "read \(engine.logFile)" + (alternative.map { "; \($0)" } ?? ""))
+        }
+    }
+
+    /// Adds a long step's traffic to its description, because commands give up on a status that does not change.
+    func showProgress(of process: ChildProcess, as step: String) {
+        guard let driver = state.withLock({ $0.driver }) else { return }
+        startThread("progress") { [self] in
+            let first = driver.status(isBrief: true)
+            while process.poll() == nil {
+                let now = driver.status(isBrief: true)
+                let megabytes = (now.logBytes &- first.logBytes &+ now.fetchedBytes &- first.fetchedBytes) >> 20
+                let text = megabytes > 0 ? "\(step): \(megabytes) MB read and written" : step
+                state.withLock { if $0.process === process { $0.progress = text } }
+                usleep(1_000_000)
+            }
         }
     }
 

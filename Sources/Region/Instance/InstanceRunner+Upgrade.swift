@@ -31,10 +31,11 @@ extension InstanceRunner {
     }
 
     private func convert(from former: InstalledEngine, _ attachment: Attachment) throws {
-        state.withLock { $0.progress = "converting the catalogs to the new version" }
         let log = engine.creationLogFile
         LogFile.rotate(log)
-        let exit = try spawnAndWait(engine.upgrade(from: former, mount(attachment)), ring: attachment.ringPath)
+        let exit = try spawnAndWait(engine.upgrade(from: former, mount(attachment)), ring: attachment.ringPath) {
+            showProgress(of: $0, as: "converting the catalogs to the new version")
+        }
         try killLeftovers()
         guard exit == .code(0) else {
             throw RegionError("the conversion ended with \(exit): \(LogFile.lastLine(of: log))", remedy: "read \(log)")
