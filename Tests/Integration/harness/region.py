@@ -274,7 +274,7 @@ class Region:
 
     def wait_logged(self, role, text):
         path = self.directory / f"logs/{role}.log"
-        until(f"{role} has logged: {text}", lambda: text in path.read_text(errors="replace"), 60)
+        until(f"{role} has logged: {text}", lambda: text in path.read_text(errors="replace"))
 
     def wait_engine(self, other_than):
         """Waits until an engine other than the process `other_than` is available."""
