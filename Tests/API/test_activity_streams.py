@@ -276,6 +276,9 @@ def test_mariadb(api, maria, key):
         ask(api, maria, "DROP USER watched")
         with pytest.raises(Exception, match="nowhere"):
             ask(api, maria, "SELECT 1 FROM nowhere")
+        with pytest.raises(Exception, match="syntax"):
+            ask(api, maria, "CREATE USER typo@% IDENTIFIED BY 'a-secret'")
+        assert "a-secret" not in reader.find(commandText="CREATE USER typo")["commandText"]
         made = reader.find(commandText="CREATE USER watched")
         assert "a-secret" not in made["commandText"] and (made["dbUserName"], made["class"]) == ("app", "MAIN")
         assert reader.find(commandText="nowhere")["exitCode"] == "1146"

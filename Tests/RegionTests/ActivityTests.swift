@@ -219,6 +219,12 @@ import Testing
 
     // MARK: - Spooling
 
+    @Test func `the password in a mistyped MariaDB statement is masked`() throws {
+        let record = #"20261220 14:03:00,vm,app,10.0.0.9,5,9,QUERY,,'CREATE USER bob@% IDENTIFIED BY \'s3cret\'',1064"#
+        let (events, _) = try read(.mariadb, [record])
+        #expect(events.map { $0["commandText"] as? String } == ["CREATE USER bob@% IDENTIFIED *****"])
+    }
+
     @Test func `the hash of a new MariaDB password is masked`() throws {
         let change = "ALTER USER app IDENTIFIED VIA mysql_native_password USING "
         let hash = String(repeating: "0A", count: 20)

@@ -20,6 +20,7 @@ struct MariaActivity: ActivityReader {
         ].map { "--\($0)" }
     }
 
+    private static let syntaxError = "1064"
     /// Those of replay and of the `init_file`.
     private static let serverUsers: Set = ["<replication_slave>", "system user", "boot", ""]
 
@@ -65,6 +66,9 @@ struct MariaActivity: ActivityReader {
         event.text = String(fields[8][..<comma].dropFirst().dropLast())
         // The plugin masks passwords, but not their unsalted hashes, which the control plane sends.
         if event.text?.hasPrefix("ALTER USER") == true { event.text?.replace(/\*[0-9A-F]{40}/, with: "*****") }
+        if code == Self.syntaxError { event.text = event.text.map(Self.withoutPassword) }
+        // The plugin has just forgotten the session, and fills the field with garbage.
+        if fields[6] == "CHANGEUSER", fields[2].isEmpty { event.database = nil }
         event.exitCode = code
         event.error = code == "0" ? "" : "error \(code)"
         text.add(event, of: server)
@@ -72,6 +76,14 @@ struct MariaActivity: ActivityReader {
 
     func skip() {}
     func finish(into text: inout ActivityText) {}
+
+    /// The plugin masks passwords only in statements that the server could parse.
+    private static func withoutPassword(_ text: String) -> String {
+        guard text.prefixMatch(of: /(?i)\s*(?:create|alter|grant|set)\s/) != nil,
+            let keyword = text.firstRange(of: /(?i)identified|password/)
+        else { return text }
+        return "\(text[..<keyword.upperBound]) *****"
+    }
 
     /// Whether the session is the region's own, over the local socket, or a reader's.
     private func isOwn(user: String, host: String) -> Bool {
