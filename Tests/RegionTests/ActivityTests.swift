@@ -79,6 +79,13 @@ import Testing
         #expect(log == "")
     }
 
+    @Test func `a replication command is reported`() throws {
+        let command = Self.line("LOG:  received replication command: BASE_BACKUP")
+        let (events, _) = try read(.postgres, Self.arrival + [command])
+        #expect(events.last?["commandText"] as? String == "BASE_BACKUP")
+        #expect(events.last?["dbUserName"] as? String == "app")
+    }
+
     @Test func `errors include their statement with the password redacted, and stay in the log`() throws {
         let (events, log) = try read(
             .postgres,

@@ -21,7 +21,7 @@ struct PostgresActivity: ActivityReader {
         "log_connections": "on", "log_disconnections": "on", "log_min_messages": "warning",
         "log_min_error_statement": "error", "log_error_verbosity": "default", "log_timezone": "UTC",
         "lc_messages": "C", "log_line_prefix": "\u{1F}%c\u{1F}%p\u{1F}%e\u{1F}%a\u{1F}%m [%p] ",
-        "log_destination": "stderr",
+        "log_destination": "stderr", "log_replication_commands": "on",
     ]
 
     private struct Session {
@@ -44,8 +44,10 @@ struct PostgresActivity: ActivityReader {
     /// Prefixes of the messages that go to the stream instead of the log.
     private static let claims = [
         "AUDIT: ", "connection received: ", "connection authenticated: ", "connection authorized: ",
-        "replication connection authorized: ", "disconnection: ",
+        "replication connection authorized: ", "disconnection: ", replicationCommand,
     ]
+    /// pgaudit does not see these, although one of them copies the whole cluster.
+    private static let replicationCommand = "received replication command: "
     private static let classes = [
         "SELECT": "READ", "INSERT": "WRITE", "UPDATE": "WRITE", "DELETE": "WRITE", "TRUNCATE": "WRITE", "COPY": "WRITE",
         "CREATE": "DDL", "ALTER": "DDL", "DROP": "DDL", "GRANT": "ROLE", "REVOKE": "ROLE", "DO": "FUNCTION",
@@ -121,6 +123,12 @@ struct PostgresActivity: ActivityReader {
         guard let (message, event, _) = claimed.take() else { return }
         if message.hasPrefix("AUDIT: ") {
             addStatement(message.dropFirst(7), event, &text)
+        } else if message.hasPrefix(Self.replicationCommand) {
+            guard sessions[event.session]?.isOwn != true else { return }
+            let command = message.dropFirst(Self.replicationCommand.count)
+            var event = identified(event)
+            (event.command, event.text, event.parameters) = ("REPLICATION", String(command), [])
+            text.add(event, of: server)
         } else {
             noteConnection(message, event, &text)
         }
