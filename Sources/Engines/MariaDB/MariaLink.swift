@@ -214,7 +214,7 @@ final class MariaLink: EngineLink {
                 LEFT(info, \(ActiveSession.statementBytesMax)) AS statement,
                 IF(trx_state = 'LOCK WAIT', 'Waiting for row lock', state) AS doing
             FROM information_schema.processlist LEFT JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id
-            WHERE command IN ('Query', 'Execute') AND \(Self.isClient)
+            WHERE command IN ('Query', 'Execute', 'Bulk_execute', 'Prepare', 'Fetch') AND \(Self.isClient)
             """
         ).map { row in
             let state = row["doing"] ?? ""
