@@ -25,7 +25,7 @@ from moto.server import ThreadedMotoServer, create_backend_app
 
 from harness import conda
 from harness.cluster import remove
-from harness.image import FullDisk
+from harness.image import FullDisk, without_clusters
 from harness.region import Failed, cluster_command, free_port, moment, run_in_engine, until
 from test_backup import connect, query, restore, verify
 
@@ -377,6 +377,26 @@ def test_a_restore_outgrows_the_disk_of_its_instance(make_region):
         result = region.command("backup", "restore", "copy", "--snapshot", "large", "--json")
         assert query(json.loads(result.stdout)["url"], digest) == expected
         assert not region.has_logged("the clusters need")
+    finally:
+        region.destroy(keep=True)
+        disk.close()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_first_backup_takes_room_from_the_cache(make_region):
+    region = without_clusters(make_region(arguments=["--no-api", "--group-bytes", "16M"]))
+    disk = FullDisk(region.directory / "instances/demo-1", 800)
+    disk.directory.mkdir(mode=0o711)
+    disk.mount()
+    try:
+        region.up("--backups", disk.directory / "store")
+        with region.connect() as connection:
+            run_in_engine(connection, "dd if=/dev/urandom of=noise bs=1M count=180 conv=fsync")
+            run_in_engine(connection, "yes | dd of=text bs=1M count=500 iflag=fullblock conv=fsync")
+        # The backup has to leave a tenth of the disk free.
+        assert shutil.disk_usage(disk.directory).free < (180 + 80) << 20
+        region.command("backup", "create", "first")
     finally:
         region.destroy(keep=True)
         disk.close()

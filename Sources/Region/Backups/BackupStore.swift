@@ -28,7 +28,7 @@ struct BackupStore: ObjectStore {
     }
 
     /// The space on a directory's disk; nil for a bucket.
-    private var room: DiskRoom? {
+    var room: DiskRoom? {
         guard address.hasPrefix("/") else { return nil }
         // The directory is not created until the first object is written.
         var path = address
@@ -48,19 +48,16 @@ struct BackupStore: ObjectStore {
             remedy: "free up space, or run `borealis up` with another --backups location or with --backup-days 0")
     }
 
-    /// - Throws: if a directory's disk would be nearly full after writing `bytes` more
-    func checkRoom(for bytes: UInt64) throws {
-        if let room, !room.has(bytes) { throw lackOfRoom }
-    }
-
     /// Every layer passes through a file in the data directory, whose disk the storage nodes may share.
     /// - Throws: if that disk or the store has no room for a layer of this size
     func checkRoom(toStage bytes: UInt64) throws {
-        try checkRoom(for: bytes)
+        // The caches on that disk may still be making up for the previous layer.
+        waitUntil(timeout: .seconds(3)) { room?.has(bytes) != false }
+        if room?.has(bytes) == false { throw lackOfRoom }
         guard DiskRoom(directory)?.lends(bytes) == false else { return }
         throw ObjectStoreError(
             "not enough disk space in \(directory) to prepare a layer of \(bytes >> 20) MB for upload",
-            remedy: "free up space")
+            remedy: "free up space, or limit the caches with `borealis up --cache-bytes`")
     }
 
     func put(_ name: String, _ content: Data) throws { try store.put(name, content) }

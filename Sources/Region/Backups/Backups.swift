@@ -300,7 +300,11 @@ final class Backups: Sendable {
         func begin() throws {
             state.withLock { $0.volumes[id]?.sentBytes = 0 }
             // A first backup that is too large for the disk would fill it in vain.
-            if try catalog.note(of: id) == nil { try store.checkRoom(for: Self.layerBytes(reader)) }
+            if try catalog.note(of: id) == nil, let room = store.room,
+                try !setup.canMakeRoom(for: Self.layerBytes(reader), in: room)
+            {
+                throw store.lackOfRoom
+            }
             try claim(id, note)
         }
         let end = try durableEnd(of: id, told: lsn)

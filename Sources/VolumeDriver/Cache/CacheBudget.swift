@@ -67,5 +67,5 @@ extension DiskSpace {
     /// What the cache may take while eviction catches up: all but half of the reserve.
     var spare: UInt64 { free - min(free, reserve / 2) }
     /// The cache's guaranteed size, so that a disk filled by other files does not turn every read into a fetch.
-    var cacheMin: UInt64 { min(size / 4, 1 << 30) }
+    package var cacheMin: UInt64 { min(size / 4, 1 << 30) }
 }

@@ -146,9 +146,10 @@ extension Supervisor {
         var needs = nodes.map { (path: $0.directory ?? directory.storage($0.role), bytes: point.bytes) }
         needs.insert((directory.path, point.groups.map(\.bytes).max() ?? 0), at: 0)
         let rooms = needs.compactMap { need in DiskRoom(need.path).map { (need: need, room: $0) } }
-        for ((path, _), room) in rooms {
+        var checked: Set<UInt64> = []
+        for ((path, _), room) in rooms where checked.insert(room.device).inserted {
             let bytes = rooms.filter { $0.room.device == room.device }.map(\.need.bytes).reduce(0, +)
-            guard room.has(bytes) else {
+            guard try setup.canMakeRoom(for: bytes, in: room) else {
                 throw RegionError(
                     "restoring that time takes up to \(bytes >> 20) MB, which the disk of \(path) cannot spare",
                     remedy: "free up space, or choose a later time")

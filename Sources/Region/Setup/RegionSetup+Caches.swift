@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import CoreFoundation
+internal import Engines
+internal import Files
+internal import Foundation
+internal import Glibc
+internal import VolumeDriver
+
+extension RegionSetup {
+    /// Whether this many bytes can be written to a disk gradually, as the caches on it give way.
+    ///
+    /// Caches grow until about twice the disk's reserve is free, so its free space alone says little.
+    func canMakeRoom(for bytes: UInt64, in room: DiskRoom) throws -> Bool {
+        if room.has(bytes) { return true }
+        var evictable: UInt64 = 0
+        for cluster in try metadata.clusters() where !cluster.isPaused {
+            // A MariaDB reader cannot evict the pages that it has changed.
+            for instance in try metadata.instances(of: cluster.id)
+            where instance.isRunning && (cluster.engine == .postgres || cluster.writer == instance.id) {
+                let cache = "\(directory.instance(instance.id))/volume"
+                guard DiskRoom(cache)?.device == room.device, let disk = DiskSpace(at: cache) else { continue }
+                evictable += max(Self.allocatedBytes(under: cache), disk.cacheMin) - disk.cacheMin
+            }
+        }
+        return room.has(bytes - min(bytes, evictable))
+    }
+
+    private static func allocatedBytes(under path: String) -> UInt64 {
+        let names = FileManager.default.enumerator(atPath: path)?.compactMap { $0 as? String } ?? []
+        return names.reduce(0) { total, name in
+            var info = stat()
+            return lstat("\(path)/\(name)", &info) == 0 ? total + UInt64(info.st_blocks) * 512 : total
+        }
+    }
+}
