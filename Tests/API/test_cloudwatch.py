@@ -97,7 +97,9 @@ def test_connections_to_mariadb_are_counted(api, watch, maria):
 
 
 @pytest.mark.long
-def test_metrics_of_an_engine(api, watch, postgres):
+def test_metrics_of_an_engine(api, watch):
+    # Not the shared cluster, which may have had readers.
+    postgres = api.create(DatabaseName="shop")
     writer = f"{postgres}-1"
     with contextlib.ExitStack() as clients:
         for _ in range(4):
@@ -114,18 +116,22 @@ def test_metrics_of_an_engine(api, watch, postgres):
     assert min(point["ExtendedStatistics"]["p50"] for point in datapoints(watch, "CPUUtilization", of(writer), "p50")) >= 0
     # The same samples can be queried by cluster and by the instance's role.
     whole = [{"Name": "DBClusterIdentifier", "Value": postgres}]
-    # Only completed minutes.
-    end = datetime.datetime.now(datetime.timezone.utc).replace(second=0, microsecond=0)
     queries = [
         {"Id": f"q{number}", "MetricStat": {"Metric": {
             "Namespace": "AWS/RDS", "MetricName": "EngineUptime", "Dimensions": dimensions}, "Period": 60, "Stat": "p99"}}
         for number, dimensions in enumerate([
             of(writer), whole, whole + [{"Name": "Role", "Value": "WRITER"}], whole + [{"Name": "Role", "Value": "READER"}]])]
-    results = watch.get_metric_data(
-        MetricDataQueries=queries, StartTime=end - datetime.timedelta(hours=3), EndTime=end)["MetricDataResults"]
+
+    def of_completed_minutes():
+        end = datetime.datetime.now(datetime.timezone.utc).replace(second=0, microsecond=0)
+        results = watch.get_metric_data(
+            MetricDataQueries=queries, StartTime=end - datetime.timedelta(hours=3), EndTime=end)["MetricDataResults"]
+        return results[0]["Values"] and results
+    results = until("a minute is complete", of_completed_minutes, SAMPLED)
     values = [result["Values"] for result in results]
     assert values[0] and values[0] == values[1] == values[2] and values[3] == []
     assert results[0]["Timestamps"] == sorted(results[0]["Timestamps"], reverse=True)
+    api.delete(postgres)
 
 
 def test_an_alarm_notifies_its_topic(api, watch, receiver, name):
