@@ -60,10 +60,10 @@ extension DataDirectory {
         var engine = engine
         engine?.account = account
         _ = try? EngineProcesses(directory: path, ring: nil, account: account).killAll()
-        engine?.adapter.removeLeftovers(root: "\(path)/volume")
+        engine?.adapter.removeLeftovers(root: VolumeDriver.root(in: path))
         VolumeDriver.removeRings(of: path)
         let key = CacheKey(ofInstance: path)
-        for part in ["volume", "engine"] { EngineFile.removeDirectory("\(path)/\(part)", of: account) }
+        for part in [VolumeDriver.root(in: path), "\(path)/engine"] { EngineFile.removeDirectory(part, of: account) }
         key?.withdraw()
     }
 

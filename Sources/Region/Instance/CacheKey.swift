@@ -6,6 +6,7 @@ internal import Engines
 internal import Files
 internal import Foundation
 internal import Glibc
+internal import VolumeDriver
 
 /// The key under which the file system encrypts an instance's local copy of its volume, and its engine's scratch files.
 ///
@@ -41,7 +42,7 @@ struct CacheKey {
 
     /// The key of an instance's cache; nil if the cache is unencrypted or under a key that is not ours.
     init?(ofInstance directory: String) {
-        guard !Self.isEncrypted(directory), let id = Self.id(of: "\(directory)/volume") else { return nil }
+        guard !Self.isEncrypted(directory), let id = Self.id(of: VolumeDriver.root(in: directory)) else { return nil }
         (self.directory, self.id) = (directory, id)
     }
 

@@ -10,7 +10,7 @@ internal import VolumeDriver
 /// The instance's local files, and the processes that may still use them.
 extension InstanceRunner {
     /// The local copy of the volume.
-    private var cache: String { "\(role.directory)/volume" }
+    private var cache: String { VolumeDriver.root(in: role.directory) }
 
     /// Kills all remaining engine processes of this instance, including orphans, and cleans up after them.
     func killLeftovers(timeoutMilliseconds: Int = 10_000) throws {

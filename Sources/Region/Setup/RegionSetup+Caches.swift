@@ -18,7 +18,7 @@ extension RegionSetup {
             // A MariaDB reader cannot evict the pages that it has changed.
             for instance in try metadata.instances(of: cluster.id)
             where instance.isRunning && (cluster.engine == .postgres || cluster.writer == instance.id) {
-                let cache = "\(directory.instance(instance.id))/volume"
+                let cache = VolumeDriver.root(in: directory.instance(instance.id))
                 guard DiskRoom(cache)?.device == room.device, let disk = DiskSpace(at: cache) else { continue }
                 evictable += max(Self.allocatedBytes(under: cache), disk.cacheMin) - disk.cacheMin
             }

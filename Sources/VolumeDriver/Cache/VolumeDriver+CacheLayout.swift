@@ -23,7 +23,10 @@ extension VolumeDriver {
     /// How many small files an attach frees synchronously. Each may take the disk 2 ms.
     private static let freedFilesMax = 128
 
-    var root: String { configuration.directory + "/volume" }
+    var root: String { Self.root(in: configuration.directory) }
+
+    /// Where a driver with this directory keeps the local copy of its volume.
+    package static func root(in directory: String) -> String { directory + "/volume" }
 
     /// The namespace as of an LSN, from any node that has it.
     func readNamespace(at lsn: LSN, required: [GroupID: LSN], recovered: RecoveredVolume?) throws -> Namespace {
