@@ -17,7 +17,7 @@ extension PostgresEngine {
                 "wal_level=logical", "max_replication_slots=10000",
             ]
             // A login trigger would find its tables still empty.
-            if major ?? 0 >= 17 { options.append("event_triggers=off") }
+            options += Self.exemptions(majorVersion: major).map { "\($0)=\($1)" }
             if major ?? 0 >= 18 { options += ["max_active_replication_origins=10000", "io_method=sync"] }
             return options.map { "-c \($0)" }.joined(separator: " ")
         }
