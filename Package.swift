@@ -140,7 +140,7 @@ let package = Package(
             name: "Backup",
             dependencies: [
                 "ObjectStore", "VolumeDriver", "LayerStore", "LayerCore", "NamespaceCore", "Keyring", "VolumeModel",
-                "CBorealis", crypto, nioCore, nioFoundation,
+                "CBorealis", "Files", crypto, nioCore, nioFoundation,
             ], swiftSettings: house),
         .target(
             name: "Engines",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 package import Keyring
 internal import LayerCore
@@ -50,16 +51,22 @@ package struct VolumeRestore {
     private let catalog: BackupCatalog
     private let dataKey: DataKey
     private let staging: String
+    private let checkRoom: (_ bytes: UInt64) throws -> Void
 
-    /// - Parameter staging: a directory for the layers; created here and removed afterwards
-    package init(_ source: RestoreSource, keys: any KeyProvider, environment: [String: String], staging: String) throws
-    {
+    /// - Parameters:
+    ///   - staging: a directory for the layers; created here and removed afterwards
+    ///   - checkRoom: called before a layer is downloaded or a chunk is written; throws if it does not fit
+    package init(
+        _ source: RestoreSource, keys: any KeyProvider, environment: [String: String], staging: String,
+        checkRoom: @escaping (_ bytes: UInt64) throws -> Void = { _ in }
+    ) throws {
         guard let volume = VolumeID(text: source.volume) else {
             throw ObjectStoreError("there is no volume `\(source.volume)`", remedy: "see `borealis backup list`")
         }
         self.source = source
         self.volume = volume
         self.staging = staging
+        self.checkRoom = checkRoom
         dataKey = try keys.unwrap(source.dataKey, context: VolumeKeys.context(volume))
         catalog = try Self.findCatalog(of: source, volume, environment: environment)
             .authenticated(by: BackupKey(dataKey, requiresSignatures: source.isSigned == true))
@@ -100,6 +107,7 @@ package struct VolumeRestore {
                 store = try fetch(group, of: point, progress)
             }
             for chunk in chunks {
+                try checkRoom(source.chunkBytes)
                 try files.fill(chunk, progress) { range in
                     // A group that nothing was written to has no layers.
                     try reading(group) { try store?.blocks(file: chunk.file, range: range, at: lsn, tail: TailIndex()) }
@@ -133,7 +141,10 @@ package struct VolumeRestore {
         try FileManager.default.createDirectory(
             atPath: staging, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
         var fetched = point.groups.filter { $0.group < entry.group }.reduce(0) { $0 + $1.bytes }
+        // A directory on the same disk hands out hard links.
+        let isLinked = FileIdentity(catalog.store.address)?.device == FileIdentity(staging)?.device
         for layer in segment.layers {
+            if !isLinked { try checkRoom(layer.bytes) }
             let file = ArchivedSegment.fileName(layer.number)
             try catalog.store.get(BackupCatalog.name(volume, group, layer: layer.number), file: "\(staging)/\(file)")
             fetched += layer.bytes

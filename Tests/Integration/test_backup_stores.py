@@ -384,8 +384,10 @@ def test_a_restore_outgrows_the_disk_of_its_instance(make_region):
 
 @pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
-def test_a_first_backup_takes_room_from_the_cache(make_region):
-    region = without_clusters(make_region(arguments=["--no-api", "--group-bytes", "16M"]))
+@pytest.mark.parametrize("group_bytes", ["16M", "10G"])
+def test_a_first_backup_takes_room_from_the_cache(make_region, group_bytes):
+    """With one large group, its layers are larger than the space that the cache leaves free."""
+    region = without_clusters(make_region(arguments=["--no-api", "--group-bytes", group_bytes]))
     disk = FullDisk(region.directory / "instances/demo-1", 800)
     disk.directory.mkdir(mode=0o711)
     disk.mount()

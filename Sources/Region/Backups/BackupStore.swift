@@ -12,6 +12,9 @@ internal import ObjectStore
 /// A directory's disk is never filled: a full disk could not even record which backups may be deleted. The storage
 /// nodes may also share the disk, and would stop accepting commits.
 struct BackupStore: ObjectStore {
+    /// Short, because a backup that fails is soon resumed.
+    private static let evictionPatience = Duration.seconds(3)
+
     let address: String
     private let environment: [String: String]
     /// The region's data directory.
@@ -51,10 +54,11 @@ struct BackupStore: ObjectStore {
     /// Every layer passes through a file in the data directory, whose disk the storage nodes may share.
     /// - Throws: if that disk or the store has no room for a layer of this size
     func checkRoom(toStage bytes: UInt64) throws {
-        // The caches on that disk may still be making up for the previous layer.
-        waitUntil(timeout: .seconds(3)) { room?.has(bytes) != false }
-        if room?.has(bytes) == false { throw lackOfRoom }
-        guard DiskRoom(directory)?.lends(bytes) == false else { return }
+        let room = room
+        if room?.clear(bytes, patience: Self.evictionPatience) == false { throw lackOfRoom }
+        guard let staging = DiskRoom(directory), staging.device != room?.device, !staging.lends(bytes),
+            !staging.clear(bytes, patience: Self.evictionPatience)
+        else { return }
         throw ObjectStoreError(
             "not enough disk space in \(directory) to prepare a layer of \(bytes >> 20) MB for upload",
             remedy: "free up space, or limit the caches with `borealis up --cache-bytes`")

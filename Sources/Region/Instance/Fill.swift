@@ -11,12 +11,12 @@ package enum Fill {
     /// Prints its progress, one line per update.
     package static func run(configurationPath: String) throws {
         let command: FillCommand = try ConfigurationFile.load(configurationPath)
+        let instance = URL(fileURLWithPath: command.staging).deletingLastPathComponent().path
         let restore = try VolumeRestore(
             command.origin, keys: LocalKeyring(path: command.keyring, create: false),
-            environment: ProcessInfo.processInfo.environment, staging: command.staging)
-        var (last, doesEvictionHelp) = ("", true)
-        let instance = URL(fileURLWithPath: command.staging).deletingLastPathComponent().path
-        func hasRoom() -> Bool { DiskRoom(instance)?.isAmple != false }
+            environment: ProcessInfo.processInfo.environment, staging: command.staging
+        ) { try checkRoom(for: $0, in: instance) }
+        var last = ""
         try restore.run(
             into: command.root, owner: command.account.map { ($0.uid, $0.gid) } ?? (-1, -1)
         ) { text in
@@ -24,10 +24,15 @@ package enum Fill {
             last = text
             print(text)
             fflush(nil)
-            // The cache would let writes take the disk down to where `followRestoration` ends the restore.
-            if doesEvictionHelp { waitUntil(timeout: .seconds(10), hasRoom) }
-            doesEvictionHelp = hasRoom()
         }
+    }
+
+    /// Ends the restore before the storage nodes run out of space for commits: there are six copies of what it writes,
+    /// and other clusters' data may be on the same disk. It must stop well before `isNearlyGone`, which would cost
+    /// every cluster its older restore points.
+    private static func checkRoom(for bytes: UInt64, in directory: String) throws {
+        guard let room = DiskRoom(directory), !room.clear(bytes, patience: .seconds(10)) else { return }
+        throw room.shortage
     }
 }
 

@@ -35,16 +35,14 @@ extension InstanceRunner {
         return launch
     }
 
-    /// Reports the restore's progress in the status, and kills it before the storage nodes run out of space for
-    /// commits: there are six copies of what it writes, and other clusters' data may be on the same disk. It must stop
-    /// well before `isNearlyGone`, which would cost every cluster its older restore points.
+    /// Reports the restore's progress in the status. Kills it if others take the room that it has waited for, as they
+    /// may during the download of a large layer.
     func followRestoration(_ process: ChildProcess) {
         while process.poll() == nil {
-            if let room = DiskRoom(role.directory), !room.has(0) {
+            if let room = DiskRoom(role.directory), room.isRunningOut {
                 let log = FileHandle(forWritingAtPath: restoreLogFile)
-                let reason = "error: the clusters need the \(room.free >> 20) MB left on the disk: free up space\n"
                 _ = try? log?.seekToEnd()
-                try? log?.write(contentsOf: Data(reason.utf8))
+                try? log?.write(contentsOf: Data("error: \(room.shortage)\n".utf8))
                 return process.signal(SIGKILL)
             }
             let last = LogFile.tellingLine(of: restoreLogFile) ?? "asking the object store for the backup"

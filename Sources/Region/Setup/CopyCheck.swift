@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
 
 /// Stops a copied data directory from using the original's external resources, which it would overwrite or delete.

@@ -4,6 +4,7 @@ internal import Backup
 internal import ClientText
 internal import Crypto
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Keyring
 internal import NetworkModel

@@ -12,7 +12,7 @@ internal import Glibc
 /// behind.
 package final class PartialFile {
     /// `O_TMPFILE`, which Swift's Glibc lacks.
-    private static let unnamedFlag: Int32 = 0o20_000_000 | O_DIRECTORY
+    static let unnamedFlag: Int32 = 0o20_000_000 | O_DIRECTORY
 
     private let named: Int32
     private let unnamed: Int32?

@@ -62,7 +62,7 @@ package struct CacheBudget {
 
 extension DiskSpace {
     /// The free space that the cache leaves to others, such as storage nodes and backups.
-    private var reserve: UInt64 { min(size / 5, 4 << 30) }
+    package var reserve: UInt64 { min(size / 5, 4 << 30) }
     var shortfall: UInt64 { reserve - min(reserve, free) }
     /// What the cache may take while eviction catches up: all but half of the reserve.
     var spare: UInt64 { free - min(free, reserve / 2) }
