@@ -144,6 +144,7 @@ final class MariaLink: EngineLink {
         var state = ReplicaState(
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
         state.isHeldBack = now?.isSourceFull == true
+        state.relayLogBytes = now?.relayLogBytes ?? 0
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start ?? "") } ?? problemOfRecovery()
             if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }

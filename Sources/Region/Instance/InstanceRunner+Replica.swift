@@ -118,7 +118,7 @@ extension InstanceRunner {
             // However long a failover took or the reader was held back, it gets time to connect to the writer.
             return state.tending.deafSince.map { max($0, state.tending.following.since) }
         }
-        var reason = found.dead ?? (driver?.isOvergrown == true ? "its changed pages fill the disk" : nil)
+        var reason = found.dead ?? overgrowth(found)
         if reason == nil, let deafSince, now - deafSince > Self.deafPatience, let source,
             Ports.isListening(source.port, host: source.host)
         {
@@ -129,6 +129,13 @@ extension InstanceRunner {
             reason = "replay stands still, although the writer commits"
         }
         if let reason { mountAnew(process, reason) }
+    }
+
+    /// What fills the disk and can only be freed by a fresh mount; nil if nothing does.
+    private func overgrowth(_ found: ReplicaState) -> String? {
+        if driver?.isOvergrown == true { return "its changed pages fill the disk" }
+        guard found.relayLogBytes > 0, let room = DiskRoom(role.directory), !room.has(0) else { return nil }
+        return found.relayLogBytes > room.free ? "its relay log fills the disk" : nil
     }
 
     /// A secondary cluster cannot be remounted. If it has diverged, or the primary no longer has the log that it needs,

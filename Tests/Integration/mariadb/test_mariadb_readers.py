@@ -300,6 +300,27 @@ def test_a_reader_is_remounted_before_its_changes_fill_the_disk(make_maria):
 
 
 @pytest.mark.long
+def test_a_reader_is_remounted_before_its_relay_log_fills_the_disk(make_maria):
+    region = make_maria(arguments=["--no-api", "--backup-days", "0"])
+    with instances_on_image(region, megabytes=512):
+        region.up("--set", "innodb_buffer_pool_size=8M", "--set", "innodb_log_file_size=16M")
+        region.command("instance", "add")
+        cluster = available(region, 1)
+        with Connection(cluster["writer"]["url"]) as writing:
+            writing.execute("CREATE DATABASE t")
+            # Without a key, the reader scans the table for every row.
+            writing.execute("CREATE TABLE t.t AS SELECT 0 AS v, REPEAT('x', 600) AS body, seq FROM t.seq_1_to_2000")
+            # Each update logs 2.5 MB.
+            for _ in range(400):
+                writing.execute("UPDATE t.t SET v = v + 1")
+                if region.has_logged("its relay log fills the disk"):
+                    break
+        await_remounts(region, cluster["readers"])
+        assert region.has_logged("its relay log fills the disk")
+        assert region.cluster()["writer"]["pid"] == cluster["writer"]["pid"]
+
+
+@pytest.mark.long
 def test_a_reader_evicts_what_it_has_not_changed(make_maria):
     region = make_maria(arguments=["--no-api", "--backup-days", "0"])
     region.up("--cache-bytes", "16M", "--set", "innodb_buffer_pool_size=8M")
