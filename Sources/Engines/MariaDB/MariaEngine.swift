@@ -95,13 +95,8 @@ package struct MariaEngine: EngineAdapter {
         try writeOwn(configuration.file(local: local), to: path)
     }
 
-    /// Discards the relay logs of an earlier mount.
-    package func prepareReader(root: String) throws {
-        EngineFile.emptyDirectory(relayDirectory, of: settings.account)
-    }
-
-    /// The replication position comes from the binlog alone.
-    package func prepareSecondary(root: String) throws { try prepareReader(root: root) }
+    package func prepareReader(root: String) throws {}
+    package func prepareSecondary(root: String) throws {}
 
     /// TLS is offered to clients, but not required by these options.
     private func identityFiles() throws -> [(name: String, value: String)] {
@@ -176,6 +171,8 @@ package struct MariaEngine: EngineAdapter {
     package func launch(_ mount: EngineMount) -> Launch {
         for name in ["accounts.sql", "adoption.sql", "install.cnf"] { unlink("\(settings.directory)/\(name)") }
         unlink(copyHeaderFile)
+        // A replica's position comes from its binlog alone, and a promoted reader may have left a long backlog.
+        EngineFile.emptyDirectory(relayDirectory, of: settings.account)
         let audit = activity.map { MariaActivity.options(file: $0.path) } ?? []
         return launch(
             mount, more: audit + (settings.replication != nil && !isMySQL ? ["--init-file=\(initFile)"] : []))

@@ -228,6 +228,12 @@ def test_a_lost_region_is_replaced_with_all_received_data_and_rejoins_as_a_secon
         committer = regions.commit()
         committer.stop()
         with regions.connect(HOME) as connection:
+            # More than replay reads ahead, in several relay log files.
+            connection.execute("CREATE TABLE commits.backlog (n INT PRIMARY KEY, body TEXT)")
+            for n in range(4):
+                connection.execute(
+                    f"INSERT INTO commits.backlog SELECT {n} * 1000 + seq, REPEAT('x', 2000) FROM commits.seq_1_to_1000")
+                connection.execute("FLUSH BINARY LOGS")
             sent = connection.value("SELECT @@gtid_binlog_pos")
         until("the binlog has arrived", lambda: covers(holder.execute("SHOW SLAVE STATUS")[0][GTID_IO_POS], sent), 60)
         home.crash()
@@ -238,6 +244,7 @@ def test_a_lost_region_is_replaced_with_all_received_data_and_rejoins_as_a_secon
         later.stop()
     with regions.connect(AWAY) as connection:
         assert set(committer.acknowledged) <= set(MariaCommitter.numbers(connection))
+        assert int(connection.value("SELECT COUNT(*) FROM commits.backlog")) == 4000
     home.up()
     regions.wait_primary(AWAY)
     assert regions.status(HOME)["volume"] != volume, "it is filled anew"

@@ -148,6 +148,7 @@ def test_failover_by_request_loses_nothing_and_the_old_writer_follows(loaded):
     bank.wait_for_commits(60)
     cluster = agree(region, bank)
     assert cluster["writer"]["id"] != old and [reader["id"] for reader in cluster["readers"]] == [old]
+    assert list((region.directory / "instances" / cluster["writer"]["id"] / "engine/relay").iterdir()) == []
 
 
 def test_failover_of_a_killed_writer_loses_nothing(loaded, is_long):
