@@ -158,7 +158,7 @@ final class MariaLink: EngineLink {
             state.position = state.position.map { $0 &+ (resets << 56) }
             if state.isAtEnd, try isHistoryNew() { state.isAtEnd = false }
             // Unlike a reader it is not restarted, because its relay log may have the last copy of some commits.
-            if try isStalled(at: beat, while: { try !blockedWorkers().isEmpty }) {
+            if try isStalled(at: beat, while: isBlockedByClient) {
                 try secondary.endSessions(Self.isClient(besides: replication.settings.account))
             }
         }
@@ -189,6 +189,12 @@ final class MariaLink: EngineLink {
             WHERE user = 'system user' AND (state LIKE 'Waiting for % lock' OR trx_state = 'LOCK WAIT')
             """
         ).compactMap { $0["id"] }
+    }
+
+    /// Whether replay waits for a lock that a client may hold. A transaction that is rolled back after a crash has none.
+    private func isBlockedByClient() throws -> Bool {
+        let orphanWaiters = "SELECT id FROM information_schema.processlist WHERE \(MariaSecondary.isOrphanWaiter)"
+        return try !blockedWorkers().isEmpty && session.run(orphanWaiters).isEmpty
     }
 
     private static func isClient(besides readers: ReplicationAccount) -> String {

@@ -103,15 +103,17 @@ struct MariaSecondary {
     private func endHopelessWait() throws {
         // A transaction that is being rolled back after a crash has no session either, but does end.
         guard try !session.prepared().isEmpty else { return }
-        try endSessions(
-            """
-            user = 'system user' AND time > \(Self.lockSecondsMax) AND id IN (
-                SELECT waiter.trx_mysql_thread_id FROM information_schema.innodb_lock_waits
-                    JOIN information_schema.innodb_trx AS holder ON holder.trx_id = blocking_trx_id
-                    JOIN information_schema.innodb_trx AS waiter ON waiter.trx_id = requesting_trx_id
-                WHERE holder.trx_mysql_thread_id = 0)
-            """)
+        try endSessions("\(Self.isOrphanWaiter) AND time > \(Self.lockSecondsMax)")
     }
+
+    /// A condition on the process list: a replay thread that waits for a transaction without a session.
+    static let isOrphanWaiter = """
+        user = 'system user' AND id IN (
+            SELECT waiter.trx_mysql_thread_id FROM information_schema.innodb_lock_waits
+                JOIN information_schema.innodb_trx AS holder ON holder.trx_id = blocking_trx_id
+                JOIN information_schema.innodb_trx AS waiter ON waiter.trx_id = requesting_trx_id
+            WHERE holder.trx_mysql_thread_id = 0)
+        """
 
     /// - Parameter condition: an SQL condition on the process list
     func endSessions(_ condition: String) throws {

@@ -216,7 +216,10 @@ def test_replay_waits_for_a_long_rollback_after_a_crash(regions):
     with Connection(regions.url(HOME), timeout=600) as connection:
         connection.execute("DROP TABLE commits.large")
         connection.execute("INSERT INTO commits.heard (n) VALUES (-77)")
-    until("it has caught up", lambda: -77 in regions.numbers(AWAY), 600, pause=1)
+    until("it serves again", lambda: regions.numbers(AWAY), 600, pause=1)
+    with regions.connect(AWAY) as bystander:
+        until("it has caught up", lambda: -77 in regions.numbers(AWAY), 600, pause=1)
+        assert int(bystander.value("SELECT 1")) == 1
     assert regions.status(AWAY)["volume"] == volume
 
 
