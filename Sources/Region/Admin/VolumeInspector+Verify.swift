@@ -73,19 +73,17 @@ extension VolumeInspector {
         }
         try withoutActuallyEscaping(emit) { emit in
             try withoutActuallyEscaping(progress) { progress in
-                guard let (view, unread) = try caughtUp(first, progress) else { return }
-                var work = Verification(
-                    first: first, view: view, emit: json ? progress : emit, progress: progress,
-                    result: Result(vdl: first.vdl.value, unread: unread.map(\.description)))
-                work.result.groupsWithVacancies = first.groups.count { view.wanted($0).count < Membership.copies }
-                let isDone = try first.reader.holding(first.vdl) {
-                    guard scrub(&work) else { return false }
-                    return try compare(&work)
+                try first.reader.holding(first.vdl) {
+                    guard let (view, unread) = try caughtUp(first, progress) else { return }
+                    var work = Verification(
+                        first: first, view: view, emit: json ? progress : emit, progress: progress,
+                        result: Result(vdl: first.vdl.value, unread: unread.map(\.description)))
+                    work.result.groupsWithVacancies = first.groups.count { view.wanted($0).count < Membership.copies }
+                    guard scrub(&work), try compare(&work) else { return }
+                    work.result.conclude()
+                    _ = emit(json ? try Self.line(work.result) : Self.summary(work.result, first.vdl))
+                    try Self.judge(work.result)
                 }
-                guard isDone else { return }
-                work.result.conclude()
-                _ = emit(json ? try Self.line(work.result) : Self.summary(work.result, first.vdl))
-                try Self.judge(work.result)
             }
         }
     }
