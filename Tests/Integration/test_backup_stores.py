@@ -384,6 +384,27 @@ def test_a_restore_outgrows_the_disk_of_its_instance(make_region):
 
 @pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_restore_evicts_the_wal_that_its_source_had_yet_to_archive(make_region):
+    region = make_region(arguments=["--no-api", "--group-bytes", "32M"])
+    region.up("--set", "archive_mode=on", "--set", "archive_command=false")
+    with region.connect() as connection:
+        connection.execute("SELECT pg_logical_emit_message(false, 'x', repeat('y', 10000000)) FROM generate_series(1, 50)")
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        connection.execute("CHECKPOINT")
+    region.command("backup", "create", "behind")
+    disk = FullDisk(region.directory / "instances/copy-1", 400)
+    disk.directory.mkdir(mode=0o711)
+    disk.mount()
+    try:
+        assert query(restore(region, "copy", "--snapshot", "behind"), "TABLE kept") == (1,)
+        assert not region.has_logged("the clusters need")
+    finally:
+        region.destroy(keep=True)
+        disk.close()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
 @pytest.mark.parametrize("group_bytes", ["16M", "10G"])
 def test_a_first_backup_takes_room_from_the_cache(make_region, group_bytes):
     """With one large group, its layers are larger than the space that the cache leaves free."""

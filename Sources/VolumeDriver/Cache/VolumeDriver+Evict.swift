@@ -82,7 +82,9 @@ extension VolumeDriver {
         func matching(_ patterns: [String]) -> [CachedFile] {
             files.filter { file in patterns.contains { fnmatch($0, file.path, Self.extendedMatch) == 0 } }
         }
-        let isHeld = areAll ? !matching(configuration.logHolds).isEmpty : !configuration.logHolds.isEmpty
+        // A private ring serves a restore, during which nothing is archived.
+        let holds = core.withLock { $0.isRingPrivate } ? [] : configuration.logHolds
+        let isHeld = areAll ? !matching(holds).isEmpty : !holds.isEmpty
         // A hold also covers the logs' companions, such as PostgreSQL's `.partial` and `.history` files.
         let logs = matching(configuration.logs.map { isHeld ? $0 + "?(.*)" : $0 })
         let kept = Set(logs.suffix(isHeld ? .max : Self.currentLogFiles).map(\.id))
