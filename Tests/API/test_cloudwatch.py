@@ -4,7 +4,10 @@
 import contextlib
 import datetime
 import json
+import os
+import signal
 import sqlite3
+import time
 
 import botocore.model
 import pytest
@@ -257,6 +260,24 @@ def test_an_alarm_keeps_its_state_when_the_samples_are_lost(api, watch, name, th
             file.unlink()
     api.wait_answers()
     until("both periods have samples", lambda: len(datapoints(watch, "EngineUptime", of("demo-1"))) >= 2, SAMPLED)
+    assert alarm(watch, name)["StateUpdatedTimestamp"] == before
+
+
+@pytest.mark.long
+def test_an_alarm_keeps_its_state_through_a_suspend(api, watch, name):
+    until("both periods have samples", lambda: len(datapoints(watch, "EngineUptime", of("demo-1"))) >= 2, SAMPLED)
+    put(watch, name, 10**9, "demo-1", EvaluationPeriods=2, DatapointsToAlarm=1, TreatMissingData="breaching")
+    state(watch, name, "OK")
+    before, control = alarm(watch, name)["StateUpdatedTimestamp"], api.region.process("control")
+    end = (time.time() // 60 + 4) * 60
+    os.kill(control, signal.SIGSTOP)
+    try:
+        until("three minutes have gone without samples", lambda: time.time() > end, 300, pause=1)
+    finally:
+        os.kill(control, signal.SIGCONT)
+    known = len(datapoints(watch, "EngineUptime", of("demo-1")))
+    until("it samples again", lambda: len(datapoints(watch, "EngineUptime", of("demo-1"))) > known, SAMPLED)
+    assert api.region.process("control") == control, "a restart would hide the suspend"
     assert alarm(watch, name)["StateUpdatedTimestamp"] == before
 
 

@@ -20,7 +20,8 @@ actor MetricWatch {
     private let logger: Logger
     private var meter = Meter()
     private var measured: ContinuousClock.Instant?
-    /// The minutes since 1970 without samples before this process began. A machine that takes over has no samples.
+    /// The minutes since 1970 that last went without samples: before this process began, or during a suspend. A
+    /// machine that takes over has no samples.
     private var gap: Range<Int64> = 0..<0
     /// The last error that was logged.
     private var trouble: String?
@@ -46,6 +47,7 @@ actor MetricWatch {
             let (seen, minute) = (keeper.version, Timestamp.now.seconds / 60)
             let isNew = minute != last
             if isNew { await attempt { try await self.sample(at: minute) } }
+            if let last, minute > last + 1 { gap = last + 1..<minute }
             last = minute
             await compareAlarms(at: minute, all: isNew)
             let rest = 60_000 - Timestamp.now.milliseconds % 60_000
