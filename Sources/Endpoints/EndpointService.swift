@@ -115,6 +115,7 @@ package final class EndpointService: Sendable {
 
     /// Applies a topology. Connections are updated first, so that no endpoint leads to an instance that lost its role.
     package func apply(_ topology: EndpointTopology) async throws {
+        reachability.keep(only: Set(topology.clusters.flatMap(\.instances).map { "\($0.host):\($0.port)" }))
         let topology = topology.avoiding(reachability.unreachable)
         state.update(topology)
         let wanted = topology.openEndpoints.flatMap { endpoint -> [Place] in

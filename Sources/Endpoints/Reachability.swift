@@ -21,25 +21,30 @@ final class Reachability: Sendable {
         failing.withLock { Set($0.filter { $0.value.duration(to: .now) > Self.patience }.keys) }
     }
 
+    /// Stops probing all other addresses.
+    func keep(only places: Set<String>) { failing.withLock { $0 = $0.filter { places.contains($0.key) } } }
+
     /// Records a failed connection, and probes its address until it answers.
     func note(_ error: any Error, connectingTo address: SocketAddress, on eventLoop: any EventLoop) {
         guard !Self.isAnswer(error), let host = address.ipAddress, let port = address.port else { return }
         let place = "\(host):\(port)"
-        let isNew = failing.withLock { failing in
-            guard failing[place] == nil else { return false }
-            failing[place] = .now
-            return true
-        }
-        if isNew { probe(address, of: place, on: eventLoop) }
+        let since = ContinuousClock.now
+        failing.withLock { $0[place] = $0[place] ?? since }
+        probe(address, of: place, since: since, on: eventLoop)
     }
 
-    private func probe(_ address: SocketAddress, of place: String, on eventLoop: any EventLoop) {
+    /// - Parameter since: identifies the run of failures. Only the failure that began it keeps probing.
+    private func probe(
+        _ address: SocketAddress, of place: String, since: ContinuousClock.Instant, on eventLoop: any EventLoop
+    ) {
+        guard failing.withLock({ $0[place] == since }) else { return }
         let connection = ClientBootstrap(group: eventLoop).connectTimeout(Self.probeInterval).connect(to: address)
         connection.flatMap { $0.close() }.whenComplete { [self] result in
-            if case .failure(let error) = result, !Self.isAnswer(error) {
-                eventLoop.scheduleTask(in: Self.probeInterval) { [self] in probe(address, of: place, on: eventLoop) }
-            } else {
-                failing.withLock { $0[place] = nil }
+            guard case .failure(let error) = result, !Self.isAnswer(error) else {
+                return failing.withLock { $0[place] = nil }
+            }
+            eventLoop.scheduleTask(in: Self.probeInterval) { [self] in
+                probe(address, of: place, since: since, on: eventLoop)
             }
         }
     }
