@@ -37,6 +37,8 @@ extension Supervisor {
         try awaken(id)
         let cluster = try cluster(id)
         try checkStandsAlone(cluster, toBe: "backtracked")
+        // An unfinished volume is discarded. That of a reseed's fallback has commits, and no earlier volume has them.
+        if try setup.metadata.beforeExchange(cluster) == nil { try cluster.checkIsFilled() }
         try backups.checkNoSnapshotIsRetried(of: id)
         var upgrade = cluster.pendingUpgrade
         upgrade?.failure = "it was backtracked during the upgrade"
