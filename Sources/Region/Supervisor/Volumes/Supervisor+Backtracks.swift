@@ -58,7 +58,7 @@ extension Supervisor {
         if let version = try setup.installed(cluster.engine, span.majorVersion).majorVersion,
             version != cluster.majorVersion, upgrade == nil
         {
-            try checkSettings(of: cluster, suit: version)
+            try checkCanRun(cluster, as: version)
         }
         let content = try content(of: cluster, at: moment, span, emit: emit)
         defer { giveUp(content.volume) }

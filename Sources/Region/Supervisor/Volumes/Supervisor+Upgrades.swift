@@ -76,22 +76,27 @@ extension Supervisor {
             throw RegionError("\(cluster.id) already has version \(from)", remedy: "choose a newer major version")
         }
         try cluster.checkIsFilled()
-        let binaries = try setup.installed(cluster.engine, to).binaries
-        try checkSettings(of: cluster, suit: to)
+        try checkCanRun(cluster, as: to)
+        return from
+    }
+
+    /// - Throws: unless all instances of the cluster could start with that major version
+    func checkCanRun(_ cluster: ClusterRecord, as version: Int) throws {
+        let binaries = try setup.installed(cluster.engine, version).binaries
+        try checkSettings(of: cluster, suit: version)
         let instances = try setup.metadata.instances(of: cluster.id)
-        if let zone = instances.map(\.zone).first(where: { hosts[$0]?.report?.lacks(cluster.engine, to) == true }) {
-            throw RegionError.notInstalled(cluster.engine, to, inZone: zone)
+        if let zone = instances.map(\.zone).first(where: { hosts[$0]?.report?.lacks(cluster.engine, version) == true })
+        {
+            throw RegionError.notInstalled(cluster.engine, version, inZone: zone)
         }
-        // The conversion would succeed, but the engine would not start.
         let isAudited = instances.contains { $0.settings[ActivityIdentity.setting] != nil }
         if isAudited, let missing = cluster.engine.missingAuditLibrary(binaries: binaries) {
             throw RegionError("the activity stream of \(cluster.id) needs \(missing)", remedy: "install it")
         }
-        return from
     }
 
     /// Settings stay with a cluster when its major version changes, and the engine would not start with an unknown one.
-    func checkSettings(of cluster: ClusterRecord, suit version: Int) throws {
+    private func checkSettings(of cluster: ClusterRecord, suit version: Int) throws {
         let own = try setup.metadata.instances(of: cluster.id).flatMap(\.settings.keys)
         let names = try Set(own).union(setup.metadata.engineSettings(cluster: cluster.id).keys)
         let current = try setup.installed(cluster.engine, cluster.majorVersion)
