@@ -9,7 +9,7 @@ import pytest
 from harness.bank import SETTINGS, Bank, create
 from harness.cluster import instances, verify, wait_all
 from harness.hosts import Machines
-from harness.region import Failed, kill, moment, until
+from harness.region import Failed, cluster_command, kill, moment, until
 
 ROWS = 200000
 DIGEST = "SELECT count(*), sum(hashtext(body)) FROM big"
@@ -93,6 +93,20 @@ def test_a_failed_upgrade_says_why_and_can_be_repeated(region, older, newer):
         connection.execute("COMMIT PREPARED 'undecided'")
     region.command("upgrade", "--to", newer.major)
     check(region, newer, url)
+
+
+@pytest.mark.long
+def test_an_upgrade_that_a_later_one_has_overtaken_is_refused(region, older, newer):
+    """The API repeats its request until the status shows the outcome."""
+    def repeat(request):
+        return json.dumps(region.ask(cluster_command("upgrade", cluster="demo", majorVersion=newer.major, id=request)))
+    region.command("upgrade", "--to", newer.major)
+    with region.metadata() as metadata:
+        [(first,)] = metadata.execute("SELECT id FROM backtrack")
+    assert "upgraded again" not in repeat(first)
+    region.command("backtrack", "--undo")
+    region.command("upgrade", "--to", newer.major)
+    assert "upgraded again" in repeat(first)
 
 
 @pytest.mark.long

@@ -25,7 +25,11 @@ extension Supervisor {
     func upgrade(_ id: String, to: Int, request: String, emit: (AdminReply) -> Bool) throws {
         try awaitTurn(of: request, in: id, as: .upgrading)
         defer { memory.withLock { $0.exchanging[id] = nil } }
-        guard try !setup.metadata.backtracks(of: id).contains(where: { $0.id == request }) else { return }
+        if try setup.metadata.backtracks(of: id).contains(where: { $0.id == request }) {
+            // The status shows the outcome of the latest upgrade only.
+            guard try self.cluster(id).upgrade?.id != request else { return }
+            throw RegionError("\(id) has been upgraded again since", remedy: "check its version")
+        }
         try checkWriteQuorum(of: id, emit: emit)
         try awaken(id)
         var cluster = try cluster(id)
