@@ -256,6 +256,17 @@ import Testing
         #expect(fixture.keeper.state.clusters["c"]?.masterSecret == nil && fixture.keeper.state.secrets.isEmpty)
     }
 
+    @Test func `no region joins while the primary has yet to move to its new volume`() async throws {
+        let fixture = try await ServiceFixture()
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        let (record, join) = (try await global(), GlobalRequest.join(region: Self.there, cluster: "far"))
+        var state = fixture.keeper.state
+        state.clusters["c"]?.hasFormerData = true
+        #expect(throws: GlobalRefusal.self) { try state.perform(join, on: record) }
+        state.clusters["c"]?.hasFormerData = nil
+        #expect(try state.perform(join, on: record).members.count == 2)
+    }
+
     @Test func `a switchover changes the primary only after the old primary hands over`() async throws {
         var global = try await global(Self.there)
         try global.perform(.switchOver(to: Self.there))

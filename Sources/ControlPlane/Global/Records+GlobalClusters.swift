@@ -230,7 +230,7 @@ extension ClusterRecord {
 
 extension DesiredState {
     /// Carries out a request in the deciding region, and returns the changed record.
-    mutating func perform(
+    package mutating func perform(
         _ request: GlobalRequest, on global: GlobalClusterRecord
     ) throws(GlobalRefusal) -> GlobalClusterRecord {
         if case .change(let name?, _) = request, let other = globalCluster(named: name), other.id != global.id {
@@ -242,6 +242,12 @@ extension DesiredState {
             clusters[id]?.password != nil
         {
             throw .state("The master password of \(id) is being changed: try again.")
+        }
+        // The new member would get the version that the primary is leaving.
+        if case .join = request, let id = global.primary.flatMap(global.member)?.cluster,
+            clusters[id]?.hasFormerData == true
+        {
+            throw .state("\(id) is being upgraded or backtracked: try again.")
         }
         var changed = global
         try changed.perform(request)
