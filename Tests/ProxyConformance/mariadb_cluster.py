@@ -123,11 +123,7 @@ class Cluster(Proxied):
             "CREATE USER copy@'%' IDENTIFIED BY 'copy'", "GRANT REPLICATION SLAVE ON *.* TO copy@'%'")
         self.servers.append(self.primary)
         if replica:
-            self.replica = Server(directory / "replica", 2)
-            install(install_db, self.replica.data)
-            self.replica.start("--read-only=ON")
-            self.replica.run(FOLLOW.format(self.primary.port), "START REPLICA")
-            self.servers.append(self.replica)
+            self.replica = self.add_replica("replica")
             self.wait_for_replica()
         self.configure("MYSQL", "boss", """
       - {name: app, password: app}
@@ -140,6 +136,14 @@ class Cluster(Proxied):
       - {name: monitor, password: monitor}
 """, f"max_connections: {pool}, connection_borrow_timeout_seconds: {borrow}{extra}", "    health: {user: monitor}")
         self.start_proxy()
+
+    def add_replica(self, name):
+        replica = Server(self.directory / name, len(self.servers) + 1)
+        install(install_db, replica.data)
+        replica.start("--read-only=ON")
+        self.servers.append(replica)
+        replica.run(FOLLOW.format(self.primary.port), "START REPLICA")
+        return replica
 
     def refused(self, error):
         return error.args[0] == 2003

@@ -12,6 +12,7 @@ import psycopg
 import pymysql
 import pytest
 
+from mariadb_cluster import mariadb_only
 from proxied import until
 
 WHERE = "SELECT inet_server_port()"
@@ -388,6 +389,29 @@ def test_mariadb_sessions_read_a_write_that_was_not_reported(maria_routines):
             assert cluster.value(c, "SELECT COUNT(*) FROM own") == 1
     finally:
         cluster.replica.run("START SLAVE")
+
+
+@pytest.mark.long
+@mariadb_only
+def test_a_replica_that_is_ahead_on_a_former_writer_gets_no_reads(maria_pair, request):
+    cluster = maria_pair
+    ahead = cluster.add_replica("ahead")
+    cluster.reconfigure(
+        cluster.config.read_text().replace("targets:\n", f"targets:\n      - {{host: 127.0.0.1, port: {ahead.port}}}\n"))
+    cluster.primary.run("CREATE TABLE app.counter AS SELECT 0 AS n")
+    cluster.wait_for_replica()
+    cluster.replica.run("STOP REPLICA")
+    cluster.primary.run(*["UPDATE app.counter SET n = n - 1"] * 20)
+    with maria_split(cluster) as c:
+        assert until(lambda: maria_port_of(cluster, c) == ahead.port and cluster.value(c, "SELECT n FROM counter") == -20, 10)
+    cluster.primary.process.send_signal(signal.SIGSTOP)
+    request.addfinalizer(cluster.primary.kill)
+    cluster.promote()
+    assert until(lambda: f"writer=127.0.0.1:{cluster.replica.port}" in (cluster.directory / "proxy.log").read_text(), 30)
+    with maria_split(cluster) as c:
+        for n in range(1, 4):
+            c.cursor().execute(f"UPDATE counter SET n = {n}")
+            assert cluster.value(c, "SELECT n FROM counter") == n
 
 
 def test_losing_a_replica_is_invisible_to_clients(maria_readers):

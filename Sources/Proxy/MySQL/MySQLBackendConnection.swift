@@ -224,7 +224,7 @@ extension MySQLBackendConnection {
     static func words(_ error: MySQLServerError) -> String { error.message }
 
     static let topologyQuestion = """
-        SHOW GLOBAL VARIABLES WHERE Variable_name IN ('read_only', 'gtid_current_pos'); SHOW REPLICA STATUS
+        SHOW GLOBAL VARIABLES WHERE Variable_name IN ('read_only', 'gtid_current_pos', 'server_id'); SHOW REPLICA STATUS
         """
 
     /// The lag is taken as zero if the second statement fails: it needs a privilege that the user may lack, and MySQL
@@ -233,6 +233,7 @@ extension MySQLBackendConnection {
         guard let session else { return nil }
         var variables: [String: String] = [:]
         var (lag, isCutOff) = (0.0, false)
+        var source: String?
         let columns = Array(session.internalColumns.dropFirst(2))
         for row in session.internalRows {
             if row.count == 2, let name = row[0] {
@@ -243,12 +244,16 @@ extension MySQLBackendConnection {
             guard let (_, behind) = status.first(where: { $0.0.hasPrefix("Seconds_Behind_") }) else { continue }
             // NULL means that replication is not running.
             lag = max(lag, behind.flatMap { Double($0) } ?? 1e9)
+            source = status.first { $0.0.hasSuffix("_Server_Id") }?.1
             let applier = status.first { $0.0.hasSuffix("_SQL_Running_State") }?.1
             if behind == nil, applier?.contains("has read all relay log") == true { isCutOff = true }
         }
         guard let readOnly = variables["read_only"] else { return nil }
         let generation = (variables["gtid_current_pos"] ?? "").split(separator: ",")
             .compactMap { $0.split(separator: "-").last.flatMap { Int($0) } }.reduce(0, &+)
-        return TopologyAnswer(isWriter: readOnly == "OFF", lagSeconds: lag, generation: generation, isCutOff: isCutOff)
+        let isWriter = readOnly == "OFF"
+        return TopologyAnswer(
+            isWriter: isWriter, lagSeconds: lag, generation: generation, isCutOff: isCutOff,
+            origin: (isWriter ? variables["server_id"] : source).flatMap { Int($0) })
     }
 }

@@ -112,8 +112,9 @@ struct TopologyAnswer {
     /// The reader has replayed all the log it received, and is no longer streaming.
     var isCutOff = false
     var isStreaming = true
-    /// The generation of the writer that the reader streams from, if the monitor's account may see it.
-    var streamedEpoch: Int?
+    /// Identifies the log that the server writes or streams, if the monitor's account may see that: a PostgreSQL
+    /// timeline, or a MySQL writer's server id.
+    var origin: Int?
 }
 
 /// A client connection, as the pool sees it.

@@ -174,11 +174,11 @@ extension PostgresBackendConnection {
 
     var topologyAnswer: TopologyAnswer? {
         guard let row = session?.internalRows.first, row.count == 6, session?.internalError == nil else { return nil }
-        let (caughtUp, isStreaming) = (row[3] == "t", row[4] == "t")
+        let (isWriter, caughtUp, isStreaming) = (row[0] == "f", row[3] == "t", row[4] == "t")
         return TopologyAnswer(
-            isWriter: row[0] == "f", lagSeconds: caughtUp && isStreaming ? 0 : row[1].flatMap { Double($0) } ?? 0,
+            isWriter: isWriter, lagSeconds: caughtUp && isStreaming ? 0 : row[1].flatMap { Double($0) } ?? 0,
             generation: row[2].flatMap { Int($0) } ?? 0, isEpoch: true, isCutOff: caughtUp && !isStreaming,
-            isStreaming: isStreaming, streamedEpoch: row[5].flatMap { Int($0) })
+            isStreaming: isStreaming, origin: row[isWriter ? 2 : 5].flatMap { Int($0) })
     }
 }
 

@@ -7,8 +7,8 @@ struct Topology: Sendable, Equatable {
         var isWriter: Bool
         var lagSeconds: Double
         var isStreaming: Bool
-        /// The timeline that it writes or streams, if known.
-        var epoch: Int?
+        /// As in `TopologyAnswer`.
+        var origin: Int?
     }
 
     /// All targets, whether or not they answer.
@@ -25,10 +25,10 @@ struct Topology: Sendable, Equatable {
     }
 
     /// The readers whose log positions can be compared with the writer's. One that does not stream from it may have
-    /// gone further on the timeline of an earlier writer.
+    /// gone further in the log of an earlier writer.
     func followers(among readers: [ProxyConfiguration.Address]) -> [ProxyConfiguration.Address] {
         guard let writer = members.first(where: \.isWriter) else { return readers }
-        let following = members.filter { $0.isStreaming && ($0.epoch == nil || $0.epoch == writer.epoch) }
+        let following = members.filter { $0.isStreaming && ($0.origin == nil || $0.origin == writer.origin) }
         return following.map(\.target).filter(readers.contains)
     }
 

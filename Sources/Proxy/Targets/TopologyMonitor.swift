@@ -225,7 +225,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         let lag = answer.isCutOff && current.writer == nil ? 0 : answer.lagSeconds
         probes[index].member = Topology.Member(
             target: connection.target, isWriter: answer.isWriter, lagSeconds: lag, isStreaming: answer.isStreaming,
-            epoch: answer.isWriter && answer.isEpoch ? answer.generation : answer.streamedEpoch)
+            origin: answer.origin)
         if !answer.isWriter || answer.generation != probes[index].generation { probes[index].successor = nil }
         // The successor is no longer ahead: for example, a reader that was promoted and is now a reader again.
         for other in probes.indices
