@@ -43,6 +43,8 @@ public struct MySQLServerError: Error, Equatable, Sendable {
     /// The codes for a wrong password (1045, 1698), an expired one (1820, 1862) and a locked account (3118 in MySQL,
     /// 4151 in MariaDB).
     public static let refusedLoginCodes: [UInt16] = [1045, 1698, 1820, 1862, 3118, 4151]
+    /// ER_MALFORMED_PACKET.
+    public static let malformedPacket = Self(code: 1835, state: "HY000", message: "Malformed communication packet")
 
     public init(code: UInt16, state: String, message: String) {
         self.code = code

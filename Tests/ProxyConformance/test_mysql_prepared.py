@@ -57,6 +57,19 @@ def test_prepared_statements_are_shared_and_follow(maria):
     assert maria.no_pins()
 
 
+@mariadb_only
+@pytest.mark.parametrize("is_direct", [False, True])
+def test_an_execution_without_its_parameters_fails_only_itself(maria, is_direct):
+    with maria.primary.connect() if is_direct else maria.connect() as c:
+        run(c, "SET @kept = 1")
+        ask(c, COMMAND.COM_STMT_PREPARE, "DO ?", 3)
+        with pytest.raises(pymysql.err.MySQLError) as info:
+            # The statement that was prepared last.
+            ask(c, COMMAND.COM_STMT_EXECUTE, b"\xff\xff\xff\xff\0\1\0\0\0\1", 1)
+        assert info.value.args[0] == 1835
+        assert one(c, "SELECT @kept") == 1
+
+
 @reads_state_back
 def test_sql_prepare_is_replayed(maria):
     a, b = maria.connect(), maria.connect()

@@ -310,9 +310,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
                 need = try session.advanceFront(toBackend: &toBackend, toClient: &toClient)
             } catch {
                 loop.logger.info("client violated the protocol", metadata: ["error": "\(error)", "user": "\(user)"])
-                return reject(
-                    MySQLServerError(code: 1835, state: "HY000", message: "Malformed communication packet"), sequence: 1
-                )
+                return reject(.malformedPacket, sequence: 1)
             }
             if let bytes = toBackend.take(), let backend {
                 noteSent()

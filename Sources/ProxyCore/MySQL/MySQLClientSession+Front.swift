@@ -501,7 +501,11 @@ extension MySQLClientSession {
     ) throws(MySQLWireError) -> Need? {
         guard let id = statementNumber(front), front.available >= 10 else { throw .malformed }
         guard let statement = statements[id] else { return unknownStatement(front, "mysqld_stmt_execute", &toClient) }
-        try noteTypes(statement, front)
+        do { try noteTypes(statement, front) } catch {
+            // Connector/Node sends the values that it was given before it knows how many the statement needs.
+            fail(front, .malformedPacket, &toClient)
+            return nil
+        }
         if let error = statement.dataError {
             statement.dataError = nil
             fail(front, error, &toClient)
