@@ -117,8 +117,7 @@ extension Supervisor {
         try thaw()
         // A process on a host outlives the supervisor that froze it.
         for keeper in keepers where keeper.machine != nil && isSilent(keeper) {
-            guard let id = RoleKind.instance.name(in: keeper.role) else { continue }
-            if (try? signalEngine(of: id, SIGCONT)) != nil { keeper.signal(SIGCONT) }
+            if let id = RoleKind.instance.name(in: keeper.role) { try? resume(instance: id) }
         }
         let told = volumeKeepers.filter { ($0.hostsNodes || $0.pid != nil) && $0.heldBy == nil }
         for keeper in keepers { keeper.release() }
@@ -206,8 +205,7 @@ extension Supervisor {
     /// Resumes frozen instances.
     func thaw() throws {
         for id in frozen.withLock({ $0 }) {
-            _ = try signalEngine(of: id, SIGCONT)
-            keeper(ofInstance: id)?.signal(SIGCONT)
+            try resume(instance: id)
             frozen.withLock { _ = $0.remove(id) }
             // The instance may have missed a change of writer.
             guard !isEnding, let record = try setup.metadata.instance(id) else { continue }
@@ -216,6 +214,11 @@ extension Supervisor {
     }
 
     // MARK: - Helpers
+
+    private func resume(instance: String) throws {
+        _ = try signalEngine(of: instance, SIGCONT)
+        keeper(ofInstance: instance)?.signal(SIGCONT)
+    }
 
     private func stopNodes(ofZone zone: String) throws -> [String] {
         let nodes = try setup.metadata.nodes().filter { $0.id.zoneName == zone }.map { "\($0.id)" }
