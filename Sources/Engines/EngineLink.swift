@@ -19,8 +19,8 @@ package struct ReplicaState: Sendable, Equatable {
     /// Whether the replica cannot open a stream for a reason that passes by itself: its replay waits for a client's
     /// query or a configured delay, or its source has no connection to spare.
     package var isHeldBack = false
-    /// The size of the received log that is kept outside the cache until it has been replayed.
-    package var relayLogBytes: UInt64 = 0
+    /// The size of the received log that has to be kept until it has been replayed.
+    package var backlogBytes: UInt64 = 0
 
     package init(
         replayedMicroseconds: Int64?, isReceiving: Bool, position: UInt64? = nil, isAtEnd: Bool = false, dead: String?

@@ -8,6 +8,7 @@ import psycopg
 import pytest
 
 from harness.cluster import instances, wait_all
+from harness.image import instances_on_image
 from harness.region import kill, until
 
 pytestmark = pytest.mark.long
@@ -96,6 +97,26 @@ def test_a_reader_whose_replay_hangs_is_remounted_but_not_one_that_waits_for_a_q
             kill(replay, signal.SIGCONT)
         # The other reader's replay stood still first. This outlasts one more mark.
         client.execute("SELECT pg_sleep(12); TABLE read")
+
+
+def test_a_reader_is_remounted_before_its_backlog_fills_the_disk(make_region):
+    region = make_region(arguments=["--no-api", "--backup-days", "0"])
+    with instances_on_image(region, megabytes=512):
+        region.up("--readers", 1, "--set", "max_standby_streaming_delay=-1")
+        before = wait_all(region, 2)
+        client = psycopg.connect(before["readers"][0]["url"], autocommit=True)
+        with region.connect() as connection, contextlib.closing(client):
+            connection.execute("CREATE TABLE read ()")
+            until("the reader has the table", lambda: client.execute("SELECT to_regclass('read')").fetchone()[0])
+            client.execute("BEGIN; TABLE read")
+            connection.execute("DROP TABLE read")
+            for _ in range(500):
+                connection.execute("SELECT pg_logical_emit_message(true, 'x', repeat('y', 1000000)), pg_sleep(0.05)")
+                if region.has_logged("yet to replay fills the disk"):
+                    break
+            else:
+                pytest.fail("the reader was not remounted in time")
+        assert wait_all(region, 2)["writer"]["pid"] == before["writer"]["pid"]
 
 
 def test_a_reader_that_is_remounted_on_purpose_has_not_crashed(start):

@@ -144,7 +144,7 @@ final class MariaLink: EngineLink {
         var state = ReplicaState(
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
         state.isHeldBack = now?.isSourceFull == true
-        state.relayLogBytes = now?.relayLogBytes ?? 0
+        state.backlogBytes = now?.backlogBytes ?? 0
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start ?? "") } ?? problemOfRecovery()
             if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }
@@ -191,7 +191,7 @@ final class MariaLink: EngineLink {
         ).compactMap { $0["id"] }
     }
 
-    /// Whether replay waits for a lock that a client may hold. A transaction that is rolled back after a crash has none.
+    /// Whether replay waits for a lock that a client may hold. A rollback after a crash has no client.
     private func isBlockedByClient() throws -> Bool {
         let orphanWaiters = "SELECT id FROM information_schema.processlist WHERE \(MariaSecondary.isOrphanWaiter)"
         return try !blockedWorkers().isEmpty && session.run(orphanWaiters).isEmpty

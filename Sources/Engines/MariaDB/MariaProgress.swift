@@ -18,7 +18,7 @@ package struct MariaProgress {
     package var isApplying: Bool { row["Slave_SQL_Running"] == "Yes" }
     /// The newest transactions that have been fully received.
     var received: GTIDPosition { GTIDPosition(row["Gtid_IO_Pos"] ?? "") }
-    var relayLogBytes: UInt64 { UInt64(row["Relay_Log_Space"] ?? "") ?? 0 }
+    var backlogBytes: UInt64 { UInt64(row["Relay_Log_Space"] ?? "") ?? 0 }
 
     /// A failure although the source responds: its events cannot be applied, or it lacks the next ones
     /// (ER_MASTER_FATAL_ERROR_READING_BINLOG). ER_LOCK_WAIT_TIMEOUT is none: replay can simply be started again.

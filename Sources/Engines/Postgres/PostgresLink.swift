@@ -158,9 +158,10 @@ package final class PostgresLink: EngineLink {
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
                 CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END,
                 \(Self.replayAwaitsQuery) OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay')
-                    OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status IS NULL)
+                    OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status IS NULL),
+                CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() END
             """)
-        guard row.count == 6 else { throw EngineSilence("PostgreSQL did not report its replay position") }
+        guard row.count == 7 else { throw EngineSilence("PostgreSQL did not report its replay position") }
         let dead: String? =
             switch row[4] {
             case nil: "the replica was promoted manually"
@@ -172,6 +173,7 @@ package final class PostgresLink: EngineLink {
             replayedMicroseconds: row[0].flatMap { Int64($0) }, isReceiving: row[1] == "streaming",
             position: row[3].flatMap(Self.position), isAtEnd: row[2] == "t", dead: dead)
         state.isHeldBack = row[5] == "t"
+        state.backlogBytes = row[6].flatMap { UInt64($0) } ?? 0
         return state
     }
 

@@ -134,8 +134,8 @@ extension InstanceRunner {
     /// What fills the disk and can only be freed by a fresh mount; nil if nothing does.
     private func overgrowth(_ found: ReplicaState) -> String? {
         if driver?.isOvergrown == true { return "its changed pages fill the disk" }
-        guard found.relayLogBytes > 0, let room = DiskRoom(role.directory), !room.has(0) else { return nil }
-        return found.relayLogBytes > room.free ? "its relay log fills the disk" : nil
+        return DiskRoom(role.directory)?.isFilled(by: found.backlogBytes) == true
+            ? "the log that it has yet to replay fills the disk" : nil
     }
 
     /// A secondary cluster cannot be remounted. If it has diverged, or the primary no longer has the log that it needs,

@@ -29,6 +29,8 @@ struct DiskRoom {
     var isRunningOut: Bool { free < reserve - reserve / 4 }
     /// Whether a temporary file fits, and leaves the storage nodes enough for their next layers.
     func lends(_ bytes: UInt64) -> Bool { free >= reserve / 8 + bytes }
+    /// Whether the reserve is in use, and freeing this many bytes would make a difference.
+    func isFilled(by bytes: UInt64) -> Bool { !has(0) && bytes > max(free, reserve / 8) }
     /// Whether space is so low that expendable data should be deleted.
     var isNearlyGone: Bool { free < reserve / 2 }
     /// Why a restore ends.

@@ -4,6 +4,7 @@
 import concurrent.futures
 import contextlib
 import json
+import shutil
 import time
 import urllib.parse
 
@@ -311,13 +312,15 @@ def test_a_reader_is_remounted_before_its_relay_log_fills_the_disk(make_maria):
             writing.execute("CREATE DATABASE t")
             # Without a key, the reader scans the table for every row.
             writing.execute("CREATE TABLE t.t AS SELECT 0 AS v, REPEAT('x', 600) AS body, seq FROM t.seq_1_to_2000")
-            # Each update logs 2.5 MB.
+            # Each update logs 2.5 MB. The pauses keep the end as gradual as on a large disk.
             for _ in range(400):
                 writing.execute("UPDATE t.t SET v = v + 1")
-                if region.has_logged("its relay log fills the disk"):
+                if shutil.disk_usage(region.directory / "instances").free < 80 << 20:
+                    writing.execute("DO SLEEP(0.3)")
+                if region.has_logged("yet to replay fills the disk"):
                     break
         await_remounts(region, cluster["readers"])
-        assert region.has_logged("its relay log fills the disk")
+        assert region.has_logged("yet to replay fills the disk")
         assert region.cluster()["writer"]["pid"] == cluster["writer"]["pid"]
 
 
