@@ -83,7 +83,7 @@ extension InstanceRunner {
         let isSilent = silent.map { $0 > Self.beatInterval * 2 } ?? false
         let facts = isWriter && silent != nil ? state.driver?.status(isBrief: true) : nil
         let answeringFor = state.tending.answering.map(\.since.elapsed)
-        let deafSince = state.phase == .available ? state.tending.deafSince : nil
+        let deafSince = state.phase == .available ? state.tending.cutOffSince : nil
         return WatchFacts(
             lost: state.tending.lost, failingMilliseconds: failing(state),
             sinceFailureMilliseconds: state.tending.failures.map(\.last.elapsed.inMilliseconds),

@@ -116,7 +116,7 @@ extension InstanceRunner {
                 state.tending.deafSince = now
             }
             // However long a failover took or the reader was held back, it gets time to connect to the writer.
-            return state.tending.deafSince.map { max($0, state.tending.following.since) }
+            return state.tending.cutOffSince.map { max($0, state.tending.following.since) }
         }
         var reason = found.dead ?? overgrowth(found)
         if reason == nil, let deafSince, now - deafSince > Self.deafPatience, let source,

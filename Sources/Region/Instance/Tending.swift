@@ -22,6 +22,8 @@ struct Tending {
     /// The replay position in the log, and when it last changed.
     var position: UInt64?
     var moved = ContinuousClock.now
+    /// Since when a replica has had neither a stream nor progress. PostgreSQL first replays the WAL that it has.
+    var cutOffSince: ContinuousClock.Instant? { deafSince.map { max($0, moved) } }
     /// The size of the log file before this run of the engine.
     var logBytes: UInt64 = 0
     /// Secondary cluster: the position at which it last diverged from the primary, or the reason if there was no
