@@ -354,7 +354,9 @@ package final class VolumeBackup: Sendable {
                     let file = "\(staging)/\(ArchivedSegment.fileName(number))"
                     defer { try? FileManager.default.removeItem(atPath: file) }
                     try check(owner: upload.owner)
-                    try catalog.store.put(BackupCatalog.name(volume, group, layer: number), file: file)
+                    try copy.holding {
+                        try catalog.store.put(BackupCatalog.name(volume, group, layer: number), file: file)
+                    }
                     sent(bytes)
                     failures = []
                     return bytes
@@ -362,8 +364,7 @@ package final class VolumeBackup: Sendable {
             } catch {
                 // The node's layer may be damaged.
                 if isNodeSuspect, upload.reader.avoid(copy.node) { continue }
-                // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry
-                // skips the layers already uploaded.
+                // The retry skips the layers already uploaded.
                 failures.append(error)
                 guard failures.count < Self.attempts else { throw failures[0] }
             }

@@ -8,6 +8,7 @@ internal import SegmentCore
 internal import StorageNode
 internal import StorageWire
 internal import Synchronization
+internal import Threads
 package import VolumeModel
 
 /// The end of a volume's known history, and the end of each group's last part at that point.
@@ -137,11 +138,25 @@ extension VolumeReader {
 /// A snapshot of a segment's layers. The node keeps them for two minutes after the last request.
 package struct SegmentCopy: Sendable {
     private static let pieceBytes: UInt32 = 1 << 20
+    /// Short, because a node with many copies drops the idlest.
+    private static let renewalInterval = Duration.seconds(5)
 
     package let description: SegmentDescription
     package let node: NodeID
     fileprivate let number: UInt64
     fileprivate let transport: any StorageTransport
+
+    /// Makes the node keep the layers while `body` runs, however long it goes without a request.
+    package func holding<T>(_ body: () throws -> T) rethrows -> T {
+        let ended = Latch()
+        defer { ended.open() }
+        startThread("copy") {
+            while !ended.wait(Self.renewalInterval), let layer = description.layers.first?.number {
+                _ = try? transport.call(.layerContent(copy: number, layer: layer, offset: 0, count: 0), node: node)
+            }
+        }
+        return try body()
+    }
 
     /// The layer's plain stream, piece by piece.
     package func read(_ layer: UInt32, _ take: (ByteBuffer) throws -> Void) throws {
