@@ -51,6 +51,8 @@ final class Backups: Sendable {
         var sentBytes: UInt64 = 0
         /// When the running backup began or last finished a layer or group.
         var progressed: ContinuousClock.Instant?
+        /// When any backup last finished a layer or group.
+        var uploaded: ContinuousClock.Instant?
         /// Why the latest backup failed.
         var trouble: String?
         /// The objects that restore points need and the store has lost, as of the last `tidy`.
@@ -313,6 +315,7 @@ final class Backups: Sendable {
             state.withLock { state in
                 state.volumes[id]?.sentBytes = sent
                 state.volumes[id]?.progressed = .now
+                if sent > 0 { state.volumes[id]?.uploaded = .now }
             }
         }
     }

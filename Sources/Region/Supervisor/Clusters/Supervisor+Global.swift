@@ -142,10 +142,11 @@ extension Supervisor {
             let name = "unplanned-global-failover-\(cluster.volume)"
             let start = began[cluster.volume] ?? ContinuousClock.now
             began[cluster.volume] = start
+            let uploaded = backups.known(cluster.volume).uploaded ?? start
             let snapshots = (try? backups.knownSnapshots()) ?? [:]
             if snapshots[name] != nil {
                 try setup.metadata.endSaving(cluster.volume)
-            } else if start.elapsed > Self.snapshotPatience {
+            } else if max(start, uploaded).elapsed > Self.snapshotPatience {
                 logger.error("discarding a volume without its snapshot", metadata: ["snapshot": "\(name)"])
                 backups.state.withLock { $0.requests[name] = nil }
                 try setup.metadata.endSaving(cluster.volume)
