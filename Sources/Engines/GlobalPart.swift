@@ -43,6 +43,8 @@ package struct GlobalPart: Codable, Hashable, Sendable {
 
     /// Whether another region depends on receiving every write made here.
     package var isShared: Bool { (otherMembers ?? followers.count) > 0 }
+    /// Whether it neither replicates from another region nor to one.
+    package var standsAlone: Bool { isPrimary && !isShared }
 }
 
 /// What another region has to know to replicate from a cluster. Contains passwords.

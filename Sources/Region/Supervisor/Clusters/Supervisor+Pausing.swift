@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Endpoints
+internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Logging
@@ -60,8 +61,10 @@ extension Supervisor {
         }
         let addresses = try endpointIDs(of: cluster).union(records.map { EndpointRecord.id(instance: $0.id) })
         let endpoints = endpointReports.filter { addresses.contains($0.id) }
+        // A paused member of a global cluster would neither replicate nor learn of a role change.
+        let isMember = try setup.globalPart(of: cluster)?.standsAlone == false
         var policy = PausePolicy(
-            seconds: cluster.pauseSeconds, isPaused: cluster.isPaused,
+            seconds: isMember ? 0 : cluster.pauseSeconds, isPaused: cluster.isPaused,
             settledMilliseconds: settled.map(\.inMilliseconds),
             endpoints: endpoints.map {
                 PausePolicy.Endpoint(waiting: $0.waiting, quietMilliseconds: $0.quietMilliseconds)

@@ -49,7 +49,7 @@ extension Supervisor {
 
     /// - Parameter changed: what is about to happen to the cluster, such as `backtracked`
     func checkStandsAlone(_ cluster: ClusterRecord, toBe changed: String) throws {
-        guard let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared else { return }
+        guard try setup.globalPart(of: cluster)?.standsAlone == false else { return }
         throw RegionError(
             "\(cluster.id) is in a global cluster, and the copies in other regions would not be \(changed) with it",
             remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
