@@ -134,6 +134,21 @@ import Testing
         try await settle("c")
     }
 
+    @Test(.mustEnd, arguments: [1, 2])
+    func `an instance is rebooted although the state has forgotten its reboots`(forgotten: Int) async throws {
+        func reboot() async throws {
+            _ = try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "i"])
+            try await settle("c")
+        }
+        try await make("c", ["i"])
+        try await settle("c")
+        let older = try #require(fixture.keeper.state.instances["i"])
+        for _ in 0..<forgotten { try await reboot() }
+        try await fixture.keeper.update { $0.instances["i"] = older }
+        try await reboot()
+        #expect(try await plane.observe().clusters.first?.writer?.generation == older.generation + forgotten + 1)
+    }
+
     @Test(.mustEnd) func `token logins that an older copy of the state does not know are withdrawn`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -315,7 +315,9 @@ actor ScriptedPlane: DataPlane {
         filled.insert(spec.cluster)
         if spec.isRunning { isPaused = false }
         if let index = instances.firstIndex(where: { $0.id == spec.id }) {
+            let generation = max(instances[index].generation, spec.generation)
             instances[index] = spec
+            instances[index].generation = generation
         } else if !spec.mustExist {
             instances.append(spec)
         }

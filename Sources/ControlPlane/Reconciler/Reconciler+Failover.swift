@@ -43,7 +43,7 @@ extension Reconciler {
         guard let failover = found?.failover, !failover.isComplete, cluster.failoverWish?.after != failover.number,
             let running = found?.instance(writer.planeID), running.isFailing
         else { return false }
-        return writer.status == .deleting || running.generation != writer.generation
+        return writer.status == .deleting || running.generation < writer.generation
     }
 
     func passOnTier(of instance: InstanceRecord, to running: ObservedCluster.Instance) async throws {

@@ -54,9 +54,10 @@ extension Reconciler {
         }
     }
 
-    /// The observed instance, if its engine is available at the requested generation.
+    /// The observed instance, if its engine is available at the requested generation. It may have a later one if
+    /// the record was adopted, or is an older copy.
     private func serving(_ instance: InstanceRecord, _ found: ObservedCluster?) -> ObservedCluster.Instance? {
-        guard let running = found?.instance(instance.planeID), running.generation == instance.generation,
+        guard let running = found?.instance(instance.planeID), running.generation >= instance.generation,
             running.isAvailable
         else { return nil }
         return running
@@ -141,6 +142,12 @@ extension Reconciler {
         // Unless a start was requested, the engine keeps its previous settings, for example after a failover. An
         // adopted engine keeps them until a request changes the instance.
         let isAsked = instance.applied?.generation != instance.generation && instance.generation > 0
+        // The engine would not restart for a generation that it has had before.
+        if isAsked, instance.given?.generation != instance.generation,
+            let reached = found?.instance(instance.planeID)?.generation, reached >= instance.generation
+        {
+            return try await settle(instance, instance.status) { $0.generation = reached + 1 }
+        }
         let given = isAsked ? try await settings(forStartOf: instance, cluster) : nil
         try await plane.ensureInstance(spec(instance, cluster, isRunning: true, settings: given?.settings))
         crash.pass("instance-wanted")
@@ -227,7 +234,7 @@ extension Reconciler {
 
     /// Marks an instance `incompatibleParameters` if its engine has kept exiting since it got new settings.
     private func judgeFailure(of instance: InstanceRecord, _ found: ObservedCluster.Instance?) async throws {
-        guard let found, found.generation == instance.generation, found.isFailing, let reason = found.reason else {
+        guard let found, found.generation >= instance.generation, found.isFailing, let reason = found.reason else {
             failingSince[instance.id] = nil
             return
         }
