@@ -149,6 +149,14 @@ import Testing
         #expect(try await plane.observe().clusters.first?.writer?.generation == older.generation + forgotten + 1)
     }
 
+    @Test(.mustEnd) func `a cluster that was left down can be stopped`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        await plane.leaveDown("c")
+        _ = try await fixture.perform("StopDBCluster", ["DBClusterIdentifier": "c"])
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
+    }
+
     @Test(.mustEnd) func `token logins that an older copy of the state does not know are withdrawn`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -47,7 +47,8 @@ extension Reconciler {
             }
             try await plane.ensureInstance(spec(instance, cluster, isRunning: false))
             crash.pass("instance-stopped")
-            guard let found, found.instance(instance.planeID).map({ $0.phase == .stopped }) ?? true else { return }
+            let isDown = found.map { $0.instance(instance.planeID).map { $0.phase == .stopped } ?? true }
+            guard isDown ?? observed.clustersLeftDown.contains(cluster.planeID) else { return }
             try await settle(instance, .stopped, .instanceStopped)
         case .deleting: try await remove(instance, cluster, found)
         case .stopped, .resettingMasterCredentials, .failingOver, .backtracking, .upgrading: break
