@@ -114,6 +114,14 @@ import Testing
         #expect(try await events().contains("Database cluster is in a state that cannot be upgraded: \(outcome)"))
     }
 
+    @Test(.mustEnd) func `an upgrade ends although its cluster has paused since`() async throws {
+        try await modify(Self.to17)
+        await plane.pause()
+        try await fixture.reconcile(plane) {
+            $0.clusters["c"]?.engineVersion == "17.6" && $0.clusters["c"]?.upgrade == nil
+        }
+    }
+
     @Test(.mustEnd) func `the records follow an upgrade outside the API`() async throws {
         _ = try await fixture.perform(
             "CreateGlobalCluster", ["GlobalClusterIdentifier": "g", "SourceDBClusterIdentifier": "c"])

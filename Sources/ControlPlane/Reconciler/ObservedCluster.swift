@@ -174,8 +174,9 @@ package struct ObservedCluster: Sendable {
 }
 
 extension ObservedCluster {
-    /// Whether its volume is filled and its writer accepts connections, as when a backtrack or an upgrade has ended.
-    var isInService: Bool { isFilled && writer?.isAvailable == true }
+    /// Whether its volume is filled and its writer accepts connections or has paused, as when a backtrack or an upgrade
+    /// has ended.
+    var isInService: Bool { isFilled && writer.map { $0.isAvailable || $0.phase == .paused } == true }
 
     /// The instances with a reported state.
     var instances: [Instance] { (writer.map { [$0] } ?? []) + readers }
