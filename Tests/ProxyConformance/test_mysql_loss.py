@@ -15,6 +15,10 @@ from test_mysql_session import run
 SLOW = f"SELECT SUM(SLEEP(0.2)), COUNT(DISTINCT seq) FROM {sequence(100)}"
 
 
+def logs_writer(cluster, server):
+    return f"writer=127.0.0.1:{server.port}" in (cluster.directory / "proxy.log").read_text()
+
+
 @pytest.mark.parametrize("spell", ["KILL QUERY {}", "KILL {}"])
 def test_kill_reaches_the_right_backend(maria, spell):
     bystander, killer = maria.connect(), maria.connect()
@@ -283,6 +287,19 @@ def test_a_writer_that_becomes_read_only_is_abandoned(maria_pair):
             assert error.args[0] in (1290, 1927) and time.time() < deadline
     with maria_pair.replica.connect(database="app") as direct:
         assert one(direct, "SELECT COUNT(*) FROM g") == 1
+
+
+def test_a_pinned_client_does_not_stay_on_a_writer_that_has_stepped_down(maria_pair):
+    with maria_pair.connect() as other:
+        holder = maria_pair.connect()
+        assert one(holder, "SELECT GET_LOCK('leader', 0)") == 1
+        maria_pair.primary.run("SET GLOBAL read_only=ON")
+        maria_pair.promote()
+        assert until(lambda: logs_writer(maria_pair, maria_pair.replica), 30)
+        assert until(lambda: maria_pair.reasons() == [], 10)
+        assert one(other, "SELECT GET_LOCK('leader', 0)") == 1
+    with pytest.raises(pymysql.err.OperationalError):
+        run(holder, "SELECT 1")
 
 
 def test_tls(maria_tls):

@@ -579,7 +579,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     /// Closes connections to unresponsive targets, so that their clients stop waiting. For a reader this happens when
-    /// it times out; for a writer only when it has a successor, as its statements may still execute.
+    /// it times out; for a writer only when it has a successor, as its statements may still execute. That includes
+    /// one that has become read-only, where a pinned client would stay for good.
     private func leaveSilent() {
         for connection in Array(connections.values) where isForsaken(connection.target) { connection.close() }
     }
@@ -587,7 +588,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func isForsaken(_ target: ProxyConfiguration.Address) -> Bool {
         let topology = group.topology
         switch key.role {
-        case .readWrite: return topology.writer.map { $0 != target && !topology.contains(target) } ?? false
+        case .readWrite: return topology.writer.map { $0 != target } ?? false
         // A pinned client could write once its reader is promoted.
         case .readOnly: return topology.silent.contains(target) || (!key.isSplit && topology.writer == target)
         }
