@@ -302,6 +302,16 @@ def test_a_pinned_client_does_not_stay_on_a_writer_that_has_stepped_down(maria_p
         run(holder, "SELECT 1")
 
 
+def test_a_replica_without_read_only_does_not_replace_its_source(maria_pair):
+    primary, replica = (f"      - {{host: 127.0.0.1, port: {server.port}}}\n" for server in maria_pair.servers)
+    maria_pair.reconfigure(maria_pair.config.read_text().replace(primary + replica, replica + primary))
+    assert until(lambda: len(maria_pair.show("targets")) == 2, 10)
+    maria_pair.replica.run("SET GLOBAL read_only=OFF")
+    assert until(lambda: "members=1" in (maria_pair.directory / "proxy.log").read_text().splitlines()[-1], 10)
+    with maria_pair.connect() as c:
+        assert one(c, "SELECT @@server_id") == 1
+
+
 def test_tls(maria_tls):
     with maria_tls.connect(ssl={"ca": str(maria_tls.directory / "cert.pem")}, host="localhost") as c:
         assert one(c, "SELECT LENGTH(REPEAT('x', 5000000))") == 5000000

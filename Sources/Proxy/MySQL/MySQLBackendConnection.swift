@@ -233,7 +233,7 @@ extension MySQLBackendConnection {
         guard let session else { return nil }
         var variables: [String: String] = [:]
         var (lag, isCutOff) = (0.0, false)
-        var source: String?
+        var (source, isReceiving) = (Int?.none, false)
         let columns = Array(session.internalColumns.dropFirst(2))
         for row in session.internalRows {
             if row.count == 2, let name = row[0] {
@@ -244,7 +244,8 @@ extension MySQLBackendConnection {
             guard let (_, behind) = status.first(where: { $0.0.hasPrefix("Seconds_Behind_") }) else { continue }
             // NULL means that replication is not running.
             lag = max(lag, behind.flatMap { Double($0) } ?? 1e9)
-            source = status.first { $0.0.hasSuffix("_Server_Id") }?.1
+            source = status.first { $0.0.hasSuffix("_Server_Id") }?.1.flatMap { Int($0) }
+            isReceiving = status.contains { $0.0.hasSuffix("_IO_Running") && $0.1 == "Yes" }
             let applier = status.first { $0.0.hasSuffix("_SQL_Running_State") }?.1
             if behind == nil, applier?.contains("has read all relay log") == true { isCutOff = true }
         }
@@ -254,6 +255,7 @@ extension MySQLBackendConnection {
         let isWriter = readOnly == "OFF"
         return TopologyAnswer(
             isWriter: isWriter, lagSeconds: lag, generation: generation, isCutOff: isCutOff,
-            origin: (isWriter ? variables["server_id"] : source).flatMap { Int($0) })
+            origin: isWriter ? variables["server_id"].flatMap { Int($0) } : source, upstream: isReceiving ? source : nil
+        )
     }
 }

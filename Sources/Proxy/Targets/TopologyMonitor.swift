@@ -40,6 +40,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var member: Topology.Member?
         var generation = 0
         var isEpoch = false
+        var upstream: Int?
         /// The probe of another writer that was seen in a later epoch. Cleared if this target's role or epoch changes.
         var successor: Int?
         var failures = 0
@@ -233,6 +234,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             probes[other].successor = nil
         }
         probes[index].isEpoch = answer.isEpoch
+        probes[index].upstream = answer.upstream
         probes[index].generation = answer.generation
         probes[index].wasSilent = false
         update()
@@ -245,7 +247,12 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         }
         let now = Uptime.now()
         let heard = writers.filter { $0.silent(now) < silence }
-        let candidates = heard.isEmpty ? writers : heard
+        let claimants = heard.isEmpty ? writers : heard
+        // A MySQL replica may have restarted without `read_only`. In a ring, all are replicas.
+        let sources = claimants.filter { probe in
+            probe.upstream == nil || !claimants.contains { $0.member?.origin == probe.upstream }
+        }
+        let candidates = sources.isEmpty ? claimants : sources
         let newest = candidates.map(\.generation).max()
         return candidates.first { $0.generation == newest }?.id
     }
