@@ -6,7 +6,7 @@ import pymysql
 import pytest
 from pymysql.constants.CLIENT import FOUND_ROWS, IGNORE_SPACE
 
-from mariadb_cluster import IS_MYSQL, mariadb_only, sequence
+from mariadb_cluster import IS_MYSQL, MONITORING, mariadb_only, sequence
 from proxied import once, until
 from test_mysql_drivers import one
 from test_mysql_session import run
@@ -310,6 +310,14 @@ def test_a_replica_without_read_only_does_not_replace_its_source(maria_pair):
     assert until(lambda: "members=1" in (maria_pair.directory / "proxy.log").read_text().splitlines()[-1], 10)
     with maria_pair.connect() as c:
         assert one(c, "SELECT @@server_id") == 1
+
+
+def test_a_lag_that_the_health_check_may_not_read_is_reported(maria_pair):
+    maria_pair.primary.run(f"REVOKE {MONITORING} ON *.* FROM monitor@'%'")
+    maria_pair.wait_for_replica()
+    maria_pair.replica.stop()
+    maria_pair.replica.start("--read-only=ON")
+    assert until(lambda: "cannot read a reader's lag" in (maria_pair.directory / "proxy.log").read_text(), 20)
 
 
 def test_tls(maria_tls):

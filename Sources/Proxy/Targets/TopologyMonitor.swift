@@ -49,6 +49,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var retryAt: Int64 = 0
         /// The target timed out and has not responded since.
         var wasSilent = false
+        var hasReportedLagUnknown = false
 
         /// How long an answer has been awaited.
         func silent(_ now: Int64) -> Int64 { connection != nil && (asked || !isOpen) ? now - since : 0 }
@@ -222,6 +223,13 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         guard let index = index(connection) else { return }
         probes[index].asked = false
         guard let answer = connection.topologyAnswer else { return }
+        if !answer.isWriter, let error = connection.ownError,
+            !exchange(&probes[index].hasReportedLagUnknown, with: true)
+        {
+            group.logger.warning(
+                "cannot read a reader's lag, and takes it as zero",
+                metadata: ["target": "\(connection.target)", "error": "\(error)"])
+        }
         // Without a writer, a disconnected reader is not missing any writes.
         let lag = answer.isCutOff && current.writer == nil ? 0 : answer.lagSeconds
         probes[index].member = Topology.Member(
