@@ -438,6 +438,19 @@ import Testing
         #expect(fixture.keeper.state.endpoints.mapValues(\.cluster) == ["e": "d", "f": "d"])
     }
 
+    @Test(.mustEnd) func `a failover is noticed although the data plane has used its number before`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        for count in 1...2 {
+            await plane.endFailover(from: "i", to: "i", in: "c")
+            try await fixture.reconcile(plane) { $0.clusters["c"]?.failover?.number == 1 }
+            try await settle("c")
+            #expect(events("0070").count == count)
+            await plane.forgetFailovers()
+            try await fixture.reconcile(plane) { $0.clusters["c"]?.failover?.number == 0 }
+        }
+    }
+
     @Test(.mustEnd) func `promoting the previous writer again raises its own event`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -157,6 +157,9 @@ actor ScriptedPlane: DataPlane {
             number: 1, from: old, to: new, isComplete: true)
     }
 
+    /// Like a restore of older metadata.
+    func forgetFailovers() { failovers = [:] }
+
     func observe() async throws -> Observation {
         looks += 1
         if refusesLooks { throw Refusal() }

@@ -55,6 +55,7 @@ extension Reconciler {
 extension DesiredState {
     /// Records the latest failover's progress and emits events for any changes.
     mutating func noteFailover(of cluster: ClusterRecord, _ found: ObservedCluster, _ account: Account) {
+        clusters[cluster.id]?.forgetFailovers(after: found.failover?.number ?? 0)
         guard let failover = found.failover, var record = clusters[cluster.id] else { return }
         let target = instance(inPlane: failover.to)
         let name = target?.id ?? failover.to
@@ -81,5 +82,15 @@ extension DesiredState {
             if record.status == .failingOver, record.failoverWish == nil { record.status = .available }
         }
         clusters[cluster.id] = record
+    }
+}
+
+extension ClusterRecord {
+    /// Older metadata in the data plane never ends the later failovers, and uses their numbers again.
+    fileprivate mutating func forgetFailovers(after number: Int) {
+        guard failover?.number ?? 0 > number else { return }
+        failover = FailoverNote(number: number, isComplete: true)
+        failoverWish?.after = number
+        if status == .failingOver, failoverWish == nil { status = .available }
     }
 }
