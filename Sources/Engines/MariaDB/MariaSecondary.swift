@@ -8,6 +8,12 @@ struct MariaSecondary {
     /// Replay that waits this long for a prepared transaction is stuck: whatever would resolve it comes later in the
     /// log.
     private static let lockSecondsMax = 10
+    /// The replay threads that are within a statement, or wait for a lock.
+    private static let busyWorkers = """
+        SELECT id FROM information_schema.processlist
+        WHERE command = 'Slave_worker' AND state NOT LIKE 'Waiting for work%'
+            AND (info IS NOT NULL OR state LIKE 'Waiting for % lock')
+        """
 
     let session: MariaSession
     /// The path of the primary cluster's CA certificate: see `MariaReplication.following`.
@@ -25,7 +31,7 @@ struct MariaSecondary {
         self.authority = authority
     }
 
-    /// Idempotent; restarts replication if it has stopped.
+    /// Restarts replication if it has stopped. Call it repeatedly: it does nothing while replay is held up.
     mutating func follow(_ source: ReplicationSource) throws {
         self.source = source
         let now = try session.progress()
@@ -34,6 +40,8 @@ struct MariaSecondary {
             if now?.isApplying == false { try session.run("START SLAVE SQL_THREAD") }
             return
         }
+        // Stopping would wait for them, and so would every later look at replication.
+        guard try session.run(Self.busyWorkers).isEmpty else { return }
         try session.run("STOP SLAVE")
         let start = try session.position("gtid_binlog_pos").skippingIdle(of: theirs)
         // Strict mode refuses a position before the server's own last statement, even in an idle domain.

@@ -392,6 +392,23 @@ def test_three_regions_hand_over_in_a_circle(make_maria, regions):
         committer.check(connection)
     assert volumes(three) == before, "nobody is filled anew"
 
+    # A secondary is given another source while its replay waits for a client.
+    with three.connect(HOME) as connection:
+        connection.execute("CREATE TABLE commits.altered (n INT PRIMARY KEY)")
+        three.wait_same()
+        with contextlib.closing(three.connect(THIRD)) as holder:
+            holder.execute("BEGIN")
+            holder.execute("SELECT * FROM commits.altered")
+            connection.execute("ALTER TABLE commits.altered ADD later INT")
+            three.switch_over(AWAY)
+            with three.connect(AWAY) as successor:
+                successor.execute("INSERT INTO commits.heard (n) VALUES (-88)")
+
+            def follows():
+                with contextlib.suppress(Lost, ServerError):
+                    return -88 in three.numbers(THIRD)
+            until("the third region follows the new primary", follows, 150, pause=1)
+
 
 @pytest.mark.long
 def test_a_secondarys_writer_that_is_cut_off_from_storage_is_replaced(make_maria):
