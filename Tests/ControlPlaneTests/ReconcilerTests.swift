@@ -157,6 +157,22 @@ import Testing
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
     }
 
+    @Test(.mustEnd) func `deleting a forgotten instance again spares another cluster's of that name`() async throws {
+        try await make("old", ["i"])
+        try await settle("old")
+        let older = fixture.keeper.state.instances["i"]
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
+        try await fixture.reconcile(plane) { $0.instances.isEmpty }
+        try await make("new", ["i"])
+        try await settle("new")
+        try await fixture.keeper.update { state in
+            state.instances["i"] = older
+            state.instances["i"]?.status = .deleting
+        }
+        try await fixture.reconcile(plane) { $0.instances["i"]?.cluster != "old" }
+        #expect(try await plane.observe().clusters.first { $0.id == "new" }?.instanceIDs == ["i"])
+    }
+
     @Test(.mustEnd) func `token logins that an older copy of the state does not know are withdrawn`() async throws {
         try await make("c", ["i"])
         try await settle("c")

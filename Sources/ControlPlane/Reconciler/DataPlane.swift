@@ -199,3 +199,9 @@ package struct InstanceSpec: Sendable {
     /// If the data plane lacks such an instance, it has just been removed there, and nothing is done.
     package var mustExist = false
 }
+
+extension Observation {
+    func hasInstance(_ id: String, outside cluster: String) -> Bool {
+        clusters.contains { $0.id != cluster && $0.instanceIDs.contains(id) }
+    }
+}

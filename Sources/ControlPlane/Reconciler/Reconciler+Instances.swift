@@ -50,6 +50,9 @@ extension Reconciler {
             let isDown = found.map { $0.instance(instance.planeID).map { $0.phase == .stopped } ?? true }
             guard isDown ?? observed.clustersLeftDown.contains(cluster.planeID) else { return }
             try await settle(instance, .stopped, .instanceStopped)
+        case .deleting where observed.hasInstance(instance.planeID, outside: cluster.planeID):
+            // The record is an older copy, and another cluster's instance has its name now.
+            try await forget(instance)
         case .deleting: try await remove(instance, cluster, found)
         case .stopped, .resettingMasterCredentials, .failingOver, .backtracking, .upgrading: break
         }
@@ -104,6 +107,10 @@ extension Reconciler {
         crash.pass("instance-removed")
         drainChecks[instance.id] = nil
         guard found?.instanceIDs.contains(instance.planeID) != true else { return }
+        try await forget(instance)
+    }
+
+    private func forget(_ instance: InstanceRecord) async throws {
         try await keeper.update { state in
             guard state.instances.removeValue(forKey: instance.id) != nil else { return }
             state.tellEndpoints(of: instance.id)
