@@ -2,6 +2,7 @@
 
 import AWSProtocol
 import ControlPlane
+import Engines
 import Testing
 
 @Suite struct GlobalClusterTests {
@@ -265,6 +266,19 @@ import Testing
         #expect(throws: GlobalRefusal.self) { try state.perform(join, on: record) }
         state.clusters["c"]?.hasFormerData = nil
         #expect(try state.perform(join, on: record).members.count == 2)
+    }
+
+    @Test(.mustEnd) func `a member whose record is older than its membership is linked again`() async throws {
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        _ = try await fixture.perform(
+            "CreateGlobalCluster", ["GlobalClusterIdentifier": "world", "SourceDBClusterIdentifier": "c"])
+        var part = GlobalPart(isPrimary: true)
+        part.globalCluster = try #require(fixture.keeper.state.clusters["c"]?.globalCluster)
+        try await plane.setGlobalPart(part, of: "c")
+        try await fixture.keeper.update { $0.clusters["c"]?.globalCluster = nil }
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.globalCluster == part.globalCluster }
     }
 
     @Test func `a switchover changes the primary only after the old primary hands over`() async throws {

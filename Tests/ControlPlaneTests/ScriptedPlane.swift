@@ -188,6 +188,7 @@ actor ScriptedPlane: DataPlane {
                 masterUsername: cluster.masterUsername, instanceIDs: members.map(\.id), writer: writer)
             found.readers = seen
             found.failover = failovers[cluster.id]
+            found.globalCluster = globalParts[cluster.id]?.globalCluster
             found.apiName = apiNames[cluster.id]
             found.instanceAPINames = instanceAPINames
             found.hasTokenLogins = logins[cluster.id] != nil

@@ -119,6 +119,8 @@ package struct ObservedCluster: Sendable {
     package var isFilled = true
     /// Whether a backtrack or an upgrade is filling it. Without instances, a snapshot has the data from before that.
     package var hasFormerData = false
+    /// The id of the global cluster that it was last told to be a member of.
+    package var globalCluster: String?
     /// Whether it is being reseeded, and can be promoted with its data from before that.
     package var hasFallback = false
     /// The key that seals the volume's data key; nil for the region's own.

@@ -9,6 +9,12 @@ extension Reconciler {
         let offer = offers.offer(found.engine, found.majorVersion)
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id] else { return }
+            // The record may be an older copy. The other regions still list the cluster, and may depose it.
+            if record.globalCluster == nil, let id = found.globalCluster,
+                state.globalClusters[id]?.member(in: account.region)?.cluster == record.id
+            {
+                record.globalCluster = id
+            }
             let wasFilled = record.isUnfilled != true
             record.follow(found)
             if wasFilled, record.isUnfilled == true, state.isSecondary(record, in: account.region) {

@@ -78,6 +78,8 @@ package struct StatusReport: Codable, Sendable {
         package var isFilled: Bool?
         /// Whether its data is still on its former volume, during a backtrack or an upgrade; omitted if not.
         package var hasFormerData: Bool?
+        /// The id of the global cluster that it is a member of.
+        package var globalCluster: String?
         /// Whether it is being reseeded, and can be promoted with its data from before that; omitted if not.
         package var hasFallback: Bool?
         /// The error of the latest backup; omitted unless it failed.

@@ -152,6 +152,7 @@ extension Supervisor {
                 backupDays: record.backupDays,
                 pauseSeconds: record.pauseSeconds > 0 ? record.pauseSeconds : nil,
                 isFilled: record.state == .available, hasFormerData: hasFormerData,
+                globalCluster: (try? setup.globalPart(of: record))?.globalCluster,
                 hasFallback: fallbacks.contains { $0.id == record.id } ? true : nil,
                 backupTrouble: record.backupDays > 0 ? backups.trouble(of: record.volume) : nil,
                 backupDamage: backups.damage(of: record.volume),

@@ -50,6 +50,7 @@ struct LocalDataPlane: DataPlane {
             (observed.upgradeID, observed.upgradeFailure) = (cluster.upgrade?.id, cluster.upgrade?.failure)
             observed.isFilled = cluster.isFilled ?? true
             observed.hasFormerData = cluster.hasFormerData ?? false
+            observed.globalCluster = cluster.globalCluster
             observed.hasFallback = cluster.hasFallback ?? false
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == .locked
