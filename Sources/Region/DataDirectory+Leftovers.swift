@@ -52,6 +52,9 @@ extension DataDirectory {
         for file in ["\(tls)/\(role).pem", "\(tls)/\(role).key"] + files { unlink(file) }
     }
 
+    /// Where an instance's cache is while it is being removed.
+    static func droppedCache(in instance: String) -> String { "\(instance)/dropped" }
+
     /// Removes an instance's cache and engine files, and the remains of an engine whose driver was killed.
     ///
     /// - Parameter engine: nil if the engine's settings are no longer known
@@ -63,7 +66,9 @@ extension DataDirectory {
         engine?.adapter.removeLeftovers(root: VolumeDriver.root(in: path))
         VolumeDriver.removeRings(of: path)
         let key = CacheKey(ofInstance: path)
-        for part in [VolumeDriver.root(in: path), "\(path)/engine"] { EngineFile.removeDirectory(part, of: account) }
+        for part in [VolumeDriver.root(in: path), droppedCache(in: path), "\(path)/engine"] {
+            EngineFile.removeDirectory(part, of: account)
+        }
         key?.withdraw()
     }
 

@@ -654,3 +654,21 @@ def test_an_unrelated_object_is_not_adopted_as_the_id_of_a_store(make_region, tm
     region = make_region(arguments=["--no-api", "--no-demo"])
     region.up("--backups", tmp_path)
     assert "is not the ID of a backup store" in region.command("backup", "list", check=False).stderr
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_paused_cluster_gives_up_its_cache_when_the_disk_runs_short(make_region):
+    region = make_region(arguments=["--no-api"])
+    with contextlib.closing(FullDisk(region.directory, 4000)) as disk:
+        disk.mount()
+        region.up("--pause-after", "3s")
+        with region.connect() as connection:
+            run_in_engine(connection, "yes | dd of=text bs=1M count=500 iflag=fullblock conv=fsync")
+        region.wait("it pauses", lambda status: status["clusters"][0]["status"] == "paused")
+        until("the cache is kept", (region.directory / "instances/demo-1/cache.json").exists)
+        disk.shrink(free=300 << 20)
+        until("the cache is gone", lambda: shutil.disk_usage(region.directory).free > 800 << 20)
+        with region.connect() as connection:
+            assert connection.execute("SELECT pg_read_file('text', 400000000, 4)").fetchone() == ("y\ny\n",)
+        region.down()

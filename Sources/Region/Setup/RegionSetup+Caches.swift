@@ -14,16 +14,29 @@ extension RegionSetup {
     func canMakeRoom(for bytes: UInt64, in room: DiskRoom) throws -> Bool {
         if room.has(bytes) { return true }
         var evictable: UInt64 = 0
-        for cluster in try metadata.clusters() where !cluster.isPaused {
-            // A MariaDB reader cannot evict the pages that it has changed.
-            for instance in try metadata.instances(of: cluster.id)
-            where instance.isRunning && (cluster.engine == .postgres || cluster.writer == instance.id) {
+        for cluster in try metadata.clusters() {
+            for instance in try metadata.instances(of: cluster.id) {
+                // A MariaDB reader cannot evict the pages that it has changed.
+                let evicts =
+                    instance.isRunning && !cluster.isPaused
+                    && (cluster.engine == .postgres || cluster.writer == instance.id)
+                let givesWay = try evicts || hasIdleCache(instance.id)
                 let cache = VolumeDriver.root(in: directory.instance(instance.id))
-                guard DiskRoom(cache)?.device == room.device, let disk = DiskSpace(at: cache) else { continue }
+                guard givesWay, DiskRoom(cache)?.device == room.device, let disk = DiskSpace(at: cache) else {
+                    continue
+                }
                 evictable += max(Self.allocatedBytes(under: cache), disk.cacheMin) - disk.cacheMin
             }
         }
         return room.has(bytes - min(bytes, evictable))
+    }
+
+    /// Whether an instance is paused or stopped, and has kept a cache on this machine.
+    func hasIdleCache(_ id: String) throws -> Bool {
+        guard VolumeDriver.hasKeptCache(in: directory.instance(id)), let record = try metadata.instance(id) else {
+            return false
+        }
+        return try !record.isRunning || metadata.cluster(record.cluster)?.isPaused == true
     }
 
     private static func allocatedBytes(under path: String) -> UInt64 {

@@ -243,6 +243,7 @@ package final class Supervisor: Sendable {
         startThread("removals") { [self] in watchRemovals() }
         startThread("nodes") { [self] in watchNodes() }
         startThread("volumes") { [self] in watchVolumes() }
+        startThread("caches") { [self] in watchIdleCaches() }
         startThread("backups") { [self] in watchBackups() }
         startThread("old-backups") { [self] in watchOldBackups() }
         startThread("keys") { [self] in watchKeys() }

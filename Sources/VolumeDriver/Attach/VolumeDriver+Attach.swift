@@ -33,6 +33,9 @@ extension VolumeDriver {
         }
     }
 
+    /// Whether a driver has detached cleanly in an instance's directory, and none has attached since.
+    package static func hasKeptCache(in directory: String) -> Bool { CacheNote.exists(in: directory) }
+
     /// Makes the next attach in an instance's directory discard the cache.
     package static func disownCache(in directory: String) { _ = CacheNote.take(from: directory) }
 

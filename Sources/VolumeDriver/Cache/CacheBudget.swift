@@ -63,7 +63,7 @@ package struct CacheBudget {
 extension DiskSpace {
     /// The free space that the cache leaves to others, such as storage nodes and backups.
     package var reserve: UInt64 { min(size / 5, 4 << 30) }
-    var shortfall: UInt64 { reserve - min(reserve, free) }
+    package var shortfall: UInt64 { reserve - min(reserve, free) }
     /// What the cache may take while eviction catches up: all but half of the reserve.
     var spare: UInt64 { free - min(free, reserve / 2) }
     /// The cache's guaranteed size, so that a disk filled by other files does not turn every read into a fetch.

@@ -52,6 +52,8 @@ struct CacheNote: Codable, Equatable {
 
     private static func path(_ directory: String) -> String { "\(directory)/cache.json" }
 
+    static func exists(in directory: String) -> Bool { access(path(directory), F_OK) == 0 }
+
     /// Reads and removes the note of the last detach, if there is one.
     static func take(from directory: String) -> CacheNote? {
         let bytes = FileManager.default.contents(atPath: path(directory))
