@@ -672,3 +672,29 @@ def test_a_paused_cluster_gives_up_its_cache_when_the_disk_runs_short(make_regio
         with region.connect() as connection:
             assert connection.execute("SELECT pg_read_file('text', 400000000, 4)").fetchone() == ("y\ny\n",)
         region.down()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_only_a_lasting_shortage_costs_restore_points(make_region):
+    region = make_region(arguments=["--no-api"])
+    with contextlib.closing(FullDisk(region.directory, 4000)) as disk:
+        disk.mount()
+        region.up()
+        for n in range(3):
+            with region.connect() as connection:
+                connection.execute(f"CREATE TABLE t{n} ()")
+            region.command("backup", "create", f"s{n}")
+        disk.shrink(free=100 << 20)
+        # More than two checks of the free space.
+        with region.connect() as connection:
+            connection.execute("SELECT pg_sleep(12)")
+        disk.mend_it()
+        assert not region.has_logged("deleting all but the newest")
+        region.command("backup", "delete", "s0")
+        region.command("backup", "delete", "s1")
+        disk.shrink(free=100 << 20)
+        until("the shortage has lasted", lambda: region.has_logged("deleting all but the newest"))
+        until("old restore points are gone", lambda: len(list(region.directory.glob("backups/**/points/*.json"))) <= 2)
+        disk.mend_it()
+        region.down()

@@ -13,8 +13,11 @@ extension Supervisor {
     private static let tidyInterval: Duration = .seconds(3600)
     /// The cleanup interval after a failure, and while disk space is low.
     private static let tidyPause: Duration = .seconds(60)
-    /// The interval between free space checks.
+    /// The intervals between free space checks: normally, and during a shortage.
     private static let roomMilliseconds: Int32 = 5_000
+    private static let shortageMilliseconds: Int32 = 100
+    /// How long a shortage must last to cost restore points. A merge that does not fit fills the disk for a moment.
+    private static let shortagePatience: Duration = .seconds(30)
     /// The maximum number of requests waiting for the object store. Each occupies one of the admin socket's limited
     /// connections.
     private static let storeRequestsMax = 16
@@ -33,9 +36,12 @@ extension Supervisor {
     func watchOldBackups() {
         var next = ContinuousClock.now
         var wasInTheWay = false
+        var lastRoom = ContinuousClock.now
         while !isEnding {
             let seen = backups.leftovers.value
-            let isInTheWay = backups.store.isInTheWay
+            let isShort = backups.store.isInTheWay
+            if !isShort { lastRoom = .now }
+            let isInTheWay = isShort && lastRoom.elapsed > Self.shortagePatience
             if isInTheWay, !wasInTheWay {
                 logger.warning("deleting all but the newest backups: the clusters need the disk space")
                 next = .now
@@ -48,7 +54,8 @@ extension Supervisor {
                 next = .now + (isTidy && !isInTheWay ? Self.tidyInterval : Self.tidyPause)
             }
             wasInTheWay = isInTheWay
-            backups.leftovers.wait(seen: seen, milliseconds: Self.roomMilliseconds)
+            backups.leftovers.wait(
+                seen: seen, milliseconds: isShort ? Self.shortageMilliseconds : Self.roomMilliseconds)
             if backups.leftovers.value != seen { next = .now }
         }
     }
