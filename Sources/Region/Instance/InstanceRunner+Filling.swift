@@ -59,15 +59,22 @@ extension InstanceRunner {
         try engine.prepare()
         let mount = mount(attachment)
         let launch = try role.origin.map { try restoration($0, mount) } ?? engine.creation(mount)
+        let shortage = ShortageWatch(role.directory)
         let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
-            if role.origin != nil { startThread("restore") { [self] in followRestoration(process) } }
+            if role.origin != nil {
+                startThread("restore") { [self] in followRestoration(process) }
+                shortage.watch(process, patience: .zero)
+            } else if isSecondary {
+                // Long enough for `makeRoomForReseeds` to give up the cluster's former copy.
+                shortage.watch(process, patience: .seconds(15))
+            }
         }
         try killLeftovers()
         // A killed restore leaves a protection group's layers in staging, and may have been killed for lack of space.
         try? FileManager.default.removeItem(atPath: restoreStaging)
         guard exit == .code(0) else {
             let what = isSecondary ? "copying the primary cluster ended" : ExitReason.filling
-            let said = LogFile.tellingLine(of: log, from: logBytes) ?? "no log"
+            let said = shortage.found.map { "\($0)" } ?? LogFile.tellingLine(of: log, from: logBytes) ?? "no log"
             throw RegionError("\(what) with \(exit): \(said)", remedy: "read \(log)")
         }
         if role.origin != nil {

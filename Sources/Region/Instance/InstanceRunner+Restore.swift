@@ -35,16 +35,9 @@ extension InstanceRunner {
         return launch
     }
 
-    /// Reports the restore's progress in the status. Kills it if others take the room that it has waited for, as they
-    /// may during the download of a large layer.
+    /// Reports the restore's progress in the status.
     func followRestoration(_ process: ChildProcess) {
         while process.poll() == nil {
-            if let room = DiskRoom(role.directory), room.isRunningOut {
-                let log = FileHandle(forWritingAtPath: restoreLogFile)
-                _ = try? log?.seekToEnd()
-                try? log?.write(contentsOf: Data("error: \(room.shortage)\n".utf8))
-                return process.signal(SIGKILL)
-            }
             let last = LogFile.tellingLine(of: restoreLogFile) ?? "asking the object store for the backup"
             state.withLock { if $0.process === process { $0.progress = last } }
             usleep(250_000)

@@ -33,7 +33,7 @@ struct DiskRoom {
     func isFilled(by bytes: UInt64) -> Bool { !has(0) && bytes > max(free, reserve / 8) }
     /// Whether space is so low that expendable data should be deleted.
     var isNearlyGone: Bool { free < reserve / 2 }
-    /// Why a restore ends.
+    /// Why a restore or a seed ends.
     var shortage: RegionError {
         RegionError("the clusters need the \(free >> 20) MB left on the disk", remedy: "free up space")
     }
