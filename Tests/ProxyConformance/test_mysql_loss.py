@@ -6,13 +6,22 @@ import pymysql
 import pytest
 from pymysql.constants.CLIENT import FOUND_ROWS, IGNORE_SPACE
 
-from mariadb_cluster import IS_MYSQL, MONITORING, mariadb_only, sequence
+from mariadb_cluster import FOLLOW, IS_MYSQL, MONITORING, mariadb_only, sequence
 from proxied import once, until
 from test_mysql_drivers import one
 from test_mysql_session import run
 
 # Fails when it is interrupted. In MySQL, a lone SLEEP would return 1.
 SLOW = f"SELECT SUM(SLEEP(0.2)), COUNT(DISTINCT seq) FROM {sequence(100)}"
+
+
+def await_role_checks(server, count=5):
+    with server.connect() as direct, direct.cursor() as cursor:
+        def checks():
+            cursor.execute("SHOW GLOBAL STATUS WHERE Variable_name RLIKE '^Com_show_(slave|replica)_status$'")
+            return max(int(count) for _, count in cursor.fetchall())
+        before = checks()
+        assert until(lambda: checks() > before + count, 20)
 
 
 def logs_writer(cluster, server):
@@ -243,12 +252,7 @@ def test_the_replica_serves_reads_while_there_is_no_writer(maria_pair):
     reader = maria_pair.connect(port=maria_pair.reader_port, read_timeout=10)
     maria_pair.wait_for_replica()
     maria_pair.primary.stop(hard=True)
-    with maria_pair.replica.connect() as direct, direct.cursor() as cursor:
-        def checks():
-            cursor.execute("SHOW GLOBAL STATUS WHERE Variable_name RLIKE '^Com_show_(slave|replica)_status$'")
-            return max(int(count) for _, count in cursor.fetchall())
-        before = checks()
-        assert until(lambda: checks() > before + 5, 20)
+    await_role_checks(maria_pair.replica)
     assert one(reader, "SELECT @@read_only") == 1
 
 
@@ -310,6 +314,55 @@ def test_a_replica_without_read_only_does_not_replace_its_source(maria_pair):
     assert until(lambda: "members=1" in (maria_pair.directory / "proxy.log").read_text().splitlines()[-1], 10)
     with maria_pair.connect() as c:
         assert one(c, "SELECT @@server_id") == 1
+    maria_pair.primary.stop()
+    await_role_checks(maria_pair.replica)
+    assert not logs_writer(maria_pair, maria_pair.replica)
+    maria_pair.promote()
+    with maria_pair.connect() as c:
+        assert one(c, "SELECT @@server_id") == 2
+
+
+@mariadb_only
+def test_a_source_that_returns_does_not_replace_a_writer_that_is_ahead(maria_pair):
+    maria_pair.primary.stop()
+    maria_pair.replica.run("SET GLOBAL read_only=OFF")
+    with maria_pair.connect() as c:
+        run(c, "CREATE TABLE later (n int)")
+        maria_pair.primary.start()
+        await_role_checks(maria_pair.primary, 2)
+        assert one(c, "SELECT @@server_id") == 2
+
+
+@pytest.mark.long
+@mariadb_only
+@pytest.mark.parametrize("has_third", [False, True])
+def test_writers_in_a_ring_do_not_take_turns(maria_pair, has_third):
+    last = maria_pair.replica
+    if has_third:
+        last = maria_pair.add_replica("third")
+        last.run("STOP REPLICA", FOLLOW.format(maria_pair.replica.port), "START REPLICA")
+        maria_pair.reconfigure(maria_pair.config.read_text().replace(
+            "\n    listeners:", f"      - {{host: 127.0.0.1, port: {last.port}}}\n    listeners:"))
+    maria_pair.primary.run("SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos", FOLLOW.format(last.port), "START REPLICA")
+    for server in maria_pair.servers:
+        server.run("SET GLOBAL read_only=OFF")
+    await_role_checks(maria_pair.replica, 2)
+    with maria_pair.connect() as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        run(c, "CREATE TABLE ring (n int)", "SELECT GET_LOCK('pinned', 0)")
+        checked = pool.submit(await_role_checks, maria_pair.replica)
+        while not checked.done():
+            run(c, "INSERT INTO ring VALUES (1)")
+        checked.result()
+
+
+@pytest.mark.long
+def test_a_replica_that_broke_earlier_serves_no_reads_while_there_is_no_writer(maria_pair):
+    maria_pair.replica.run("STOP REPLICA IO_THREAD")
+    await_role_checks(maria_pair.replica, 8)
+    maria_pair.primary.stop(hard=True)
+    await_role_checks(maria_pair.replica)
+    [replica] = [target for target in maria_pair.show("targets") if target["target"].endswith(f":{maria_pair.replica.port}")]
+    assert float(replica["lag_seconds"]) > 30
 
 
 def test_a_lag_that_the_health_check_may_not_read_is_reported(maria_pair):

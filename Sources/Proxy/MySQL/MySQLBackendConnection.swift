@@ -243,9 +243,9 @@ extension MySQLBackendConnection {
             let status = zip(columns, row)
             guard let (_, behind) = status.first(where: { $0.0.hasPrefix("Seconds_Behind_") }) else { continue }
             // NULL means that replication is not running.
-            lag = max(lag, behind.flatMap { Double($0) } ?? 1e9)
+            lag = max(lag, behind.flatMap { Double($0) } ?? Topology.unknownLag)
             source = status.first { $0.0.hasSuffix("_Server_Id") }?.1.flatMap { Int($0) }
-            isReceiving = status.contains { $0.0.hasSuffix("_IO_Running") && $0.1 == "Yes" }
+            isReceiving = status.contains { $0.0.hasSuffix("_IO_Running") && $0.1 != "No" }
             let applier = status.first { $0.0.hasSuffix("_SQL_Running_State") }?.1
             if behind == nil, applier?.contains("has read all relay log") == true { isCutOff = true }
         }

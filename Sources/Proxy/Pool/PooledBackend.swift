@@ -115,7 +115,7 @@ struct TopologyAnswer {
     /// Identifies the log that the server writes or streams, if the monitor's account may see that: a PostgreSQL
     /// timeline, or a MySQL writer's server id.
     var origin: Int?
-    /// The `origin` that a MySQL server is receiving from. It may claim to be a writer all the same.
+    /// The `origin` that a MySQL server receives from, or is connecting to. It may claim to be a writer all the same.
     var upstream: Int?
 }
 

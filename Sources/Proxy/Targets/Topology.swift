@@ -20,8 +20,13 @@ struct Topology: Sendable, Equatable {
 
     var writer: ProxyConfiguration.Address? { members.first { $0.isWriter }?.target }
 
+    /// The lag of a reader that must not be used, in seconds.
+    static let unknownLag = 1e9
+
+    /// Without a writer, as in a secondary cluster, the limit counts from the most current reader.
     func readers(maximumLag: Double) -> [ProxyConfiguration.Address] {
-        members.filter { !$0.isWriter && $0.lagSeconds <= maximumLag }.map(\.target)
+        let best = writer == nil ? members.map(\.lagSeconds).filter { $0 < Self.unknownLag }.min() ?? 0 : 0
+        return members.filter { !$0.isWriter && $0.lagSeconds <= best + maximumLag }.map(\.target)
     }
 
     /// The readers whose log positions can be compared with the writer's. One that does not stream from it may have

@@ -40,7 +40,12 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var member: Topology.Member?
         var generation = 0
         var isEpoch = false
-        var upstream: Int?
+        /// It lacks transactions that the current writer had at its last answer.
+        var isBehind = false
+        /// The probe of a writer that this target was seen to replicate from while it claimed to be one too.
+        var source: Int?
+        /// When its lag exceeded the limit although there was a writer.
+        var staleSince: Int64?
         /// The probe of another writer that was seen in a later epoch. Cleared if this target's role or epoch changes.
         var successor: Int?
         var failures = 0
@@ -60,6 +65,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     private let publish: (Topology) -> Void
     private var probes: [Probe] = []
     private var nextProbe = 0
+    private var writerHeard: Int64 = 0
     private var file: TargetsFile?
     private var current = Topology()
     private var alarmUntil: Int64 = 0
@@ -230,8 +236,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
                 "cannot read a reader's lag, and takes it as zero",
                 metadata: ["target": "\(connection.target)", "error": "\(error)"])
         }
-        // Without a writer, a disconnected reader is not missing any writes.
-        let lag = answer.isCutOff && current.writer == nil ? 0 : answer.lagSeconds
+        let lag = lag(of: &probes[index], answer)
         probes[index].member = Topology.Member(
             target: connection.target, isWriter: answer.isWriter, lagSeconds: lag, isStreaming: answer.isStreaming,
             origin: answer.origin)
@@ -242,27 +247,63 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             probes[other].successor = nil
         }
         probes[index].isEpoch = answer.isEpoch
-        probes[index].upstream = answer.upstream
+        probes[index].isBehind = probes.contains {
+            $0.id != connection.id && $0.target == current.writer && $0.generation > answer.generation
+        }
+        noteSources(after: index, receivingFrom: answer.upstream)
         probes[index].generation = answer.generation
         probes[index].wasSilent = false
         update()
+    }
+
+    /// The lag that counts for a reader. Without a writer, a disconnected one is not missing any writes, unless it had
+    /// fallen behind long before.
+    private func lag(of probe: inout Probe, _ answer: TopologyAnswer) -> Double {
+        if answer.isWriter { writerHeard = Uptime.now() }
+        if answer.isWriter || answer.lagSeconds <= group.configuration.pool.maxReplicaLagSeconds {
+            probe.staleSince = nil
+        } else if current.writer != nil, probe.staleSince == nil {
+            probe.staleSince = Uptime.now()
+        }
+        guard current.writer == nil else { return answer.lagSeconds }
+        if let since = probe.staleSince, writerHeard - since > patience { return Topology.unknownLag }
+        return answer.isCutOff ? 0 : answer.lagSeconds
+    }
+
+    /// A MySQL replica may have restarted without `read_only`. It is no writer until it stops replicating or its source
+    /// steps down, not even while that source is away.
+    private func noteSources(after index: Int, receivingFrom upstream: Int?) {
+        let probe = probes[index]
+        if probe.member?.isWriter != true {
+            for other in probes.indices where probes[other].source == probe.id { probes[other].source = nil }
+        }
+        guard probe.member?.isWriter == true, let upstream else {
+            probes[index].source = nil
+            return
+        }
+        let source = probes.first { $0.id != probe.id && $0.member?.isWriter == true && $0.member?.origin == upstream }
+        probes[index].source = source?.id ?? probe.source
     }
 
     /// Older writers are stale. Ties go to the first in the configuration.
     private func newestWriter() -> Int? {
         let writers = probes.filter { probe in
             probe.member?.isWriter == true && !probes.contains { $0.id == probe.successor }
+                && (!probes.contains { $0.id == probe.source && !$0.isBehind } || isInRing(probe))
         }
         let now = Uptime.now()
         let heard = writers.filter { $0.silent(now) < silence }
-        let claimants = heard.isEmpty ? writers : heard
-        // A MySQL replica may have restarted without `read_only`. In a ring, all are replicas.
-        let sources = claimants.filter { probe in
-            probe.upstream == nil || !claimants.contains { $0.member?.origin == probe.upstream }
-        }
-        let candidates = sources.isEmpty ? claimants : sources
+        let candidates = heard.isEmpty ? writers : heard
+        // Their positions overtake each other all the time.
+        if candidates.allSatisfy(isInRing) { return (candidates.first { !$0.isBehind } ?? candidates.first)?.id }
         let newest = candidates.map(\.generation).max()
         return candidates.first { $0.generation == newest }?.id
+    }
+
+    /// Whether a writer's sources lead back to it.
+    private func isInRing(_ probe: Probe) -> Bool {
+        let sources = sequence(first: probe) { [probes] follower in probes.first { $0.id == follower.source } }
+        return sources.dropFirst().prefix(probes.count).contains { $0.id == probe.id }
     }
 
     private func update() {
