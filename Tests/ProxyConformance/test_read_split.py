@@ -450,3 +450,16 @@ def test_a_limit_per_target_grows_with_the_readers(failover_cluster):
     assert until(lambda: len(cluster.show("targets")) == 3, 20)
     clients = [cluster.connect(port=cluster.reader_port, autocommit=False) for _ in range(4)]
     assert sorted(map(port_of, clients)) == sorted([cluster.standby.port, second.port] * 2)
+
+
+@pytest.mark.long
+def test_a_reader_that_refuses_new_connections_does_not_hide_the_others(failover_cluster):
+    cluster = failover_cluster
+    other = cluster.add_standby("other")
+    first = f"      - {{host: 127.0.0.1, port: {cluster.standby.port}}}\n"
+    cluster.reconfigure(cluster.config.read_text().replace(first, f"{first}      - {{host: 127.0.0.1, port: {other.port}}}\n"))
+    assert until(lambda: "members=3" in (cluster.directory / "proxy.log").read_text(), 10)
+    # A smart shutdown waits for the role check's session.
+    os.kill(int((cluster.standby.data / "postmaster.pid").read_text().split()[0]), signal.SIGTERM)
+    with cluster.connect(port=cluster.reader_port) as c:
+        assert port_of(c) == other.port

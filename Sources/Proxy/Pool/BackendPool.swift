@@ -28,6 +28,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var isReleasing = false
     private var initQuery: String?
     private var retryAt: Int64 = 0
+    /// When a connection to each target last failed.
+    private var failedAt: [ProxyConfiguration.Address: Int64] = [:]
     private var failures = 0
     private let budgetKey: String
     /// How many connections were pinned or lent for long at the last tick. Counting on each release would be too slow.
@@ -335,9 +337,19 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var candidates: [ProxyConfiguration.Address] {
         switch key.role {
         case .readWrite: return group.topology.writer.map { [$0] } ?? []
-        case .readOnly: return usableReaders.sorted { group.connectionCount($0) < group.connectionCount($1) }
+        case .readOnly:
+            // A reader that refuses new connections would always have the fewest.
+            let now = Uptime.now()
+            func rank(_ target: ProxyConfiguration.Address) -> (Int64, Int) {
+                let failed = failedAt[target].flatMap { now - $0 < Self.avoidanceNanoseconds ? $0 : nil }
+                return (failed ?? 0, group.connectionCount(target))
+            }
+            return usableReaders.sorted { rank($0) < rank($1) }
         }
     }
+
+    /// How long a reader comes last after a connection to it has failed.
+    private static var avoidanceNanoseconds: Int64 { 5_000_000_000 }
 
     func connectionCount(_ target: ProxyConfiguration.Address) -> Int {
         connections.values.count { $0.target == target }
@@ -430,6 +442,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     func backendFailed(_ connection: Backend, _ error: Backend.Failure) {
         group.count(connection.target, key.role) { $0.databaseConnectionsSetupFailed += 1 }
         forgetOpening(connection)
+        failedAt[connection.target] = Uptime.now()
         let isPermanent = Backend.isPermanent(error)
         if isPermanent { Backend.forgetWelcomes(common) }
         // When the password has changed on the server first, the open connections still serve everyone in turn.
