@@ -220,6 +220,7 @@ def test_losing_a_reader_is_invisible_to_clients(pair):
     cluster.standby.start()
     for c in clients:
         assert until(lambda: port_of(c) == cluster.standby.port, 10)
+    assert until(lambda: {target["lag_seconds"] for target in cluster.show("targets")} == {"0.0"}, 3)
 
 
 def test_a_reader_endpoint_without_readers_reports_an_error(cluster):

@@ -159,7 +159,8 @@ extension PostgresBackendConnection {
     ///
     /// Waiting for a lock on one database's catalog would look like a dead server. An error keeps the last answer.
     /// The database's owner can choose its `search_path`, and so have an operator run as this user (CVE-2018-1058).
-    /// A standby would refuse a serializable transaction.
+    /// A standby would refuse a serializable transaction. After a restart, it has received less than it has replayed
+    /// until the writer logs something new.
     static let topologyQuestion = """
         SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET lock_timeout = '500ms'; \
         SET search_path = pg_catalog, pg_temp; \
@@ -167,7 +168,7 @@ extension PostgresBackendConnection {
         EXTRACT(epoch FROM now() - COALESCE(pg_last_xact_replay_timestamp(), pg_postmaster_start_time())) ELSE 0 END, \
         CASE WHEN pg_is_in_recovery() THEN (SELECT timeline_id FROM pg_control_checkpoint()) \
         ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int4 END, \
-        pg_last_wal_receive_lsn() IS NOT DISTINCT FROM pg_last_wal_replay_lsn(), \
+        pg_last_wal_receive_lsn() <= pg_last_wal_replay_lsn(), \
         EXISTS (SELECT FROM pg_stat_wal_receiver WHERE COALESCE(status = 'streaming', true)), \
         (SELECT received_tli FROM pg_stat_wal_receiver)
         """
