@@ -405,20 +405,22 @@ def test_a_restore_evicts_the_wal_that_its_source_had_yet_to_archive(make_region
 
 @pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
-@pytest.mark.parametrize("group_bytes", ["16M", "10G"])
-def test_a_first_backup_takes_room_from_the_cache(make_region, group_bytes):
+@pytest.mark.parametrize("group_bytes, megabytes, noise", [("16M", 800, 180), ("10G", 140, 45)])
+def test_a_first_backup_takes_room_from_the_cache(make_region, group_bytes, megabytes, noise):
     """With one large group, its layers are larger than the space that the cache leaves free."""
     region = without_clusters(make_region(arguments=["--no-api", "--group-bytes", group_bytes]))
-    disk = FullDisk(region.directory / "instances/demo-1", 800)
+    disk = FullDisk(region.directory / "instances/demo-1", megabytes)
     disk.directory.mkdir(mode=0o711)
     disk.mount()
     try:
         region.up("--backups", disk.directory / "store")
         with region.connect() as connection:
-            run_in_engine(connection, "dd if=/dev/urandom of=noise bs=1M count=180 conv=fsync")
-            run_in_engine(connection, "yes | dd of=text bs=1M count=500 iflag=fullblock conv=fsync")
+            # In steps, because a burst would outrun eviction on so small a disk.
+            for source, total in ("cat /dev/urandom", noise), ("yes", megabytes * 5 // 8):
+                for _ in range(total // 5):
+                    run_in_engine(connection, f"{source} | dd of=data bs=1M count=5 iflag=fullblock oflag=append conv=notrunc,fsync")
         # The backup has to leave a tenth of the disk free.
-        assert shutil.disk_usage(disk.directory).free < (180 + 80) << 20
+        assert shutil.disk_usage(disk.directory).free < (noise + megabytes // 10) << 20
         region.command("backup", "create", "first")
     finally:
         region.destroy(keep=True)

@@ -708,3 +708,17 @@ def test_a_secondary_that_crashes_after_a_database_has_moved_gets_it_back(fresh,
             fresh.wait_same()
     fresh.by_name[AWAY].fault("crash-writer", "--cluster", "far")
     until("it has the database", is_whole, 60, context=fresh.context)
+
+
+@pytest.mark.long
+def test_a_member_does_not_pause(make_region):
+    regions = Regions(make_region, Committer, first_range=11)
+    home = regions.by_name[HOME]
+    home.down()
+    home.up("--pause-after", "2s")
+    regions.introduce()
+    regions.spread("aurora-postgresql")
+    regions.switch_over(AWAY)
+    with regions.connect(AWAY) as connection:
+        connection.execute("SELECT pg_sleep(10)")
+    assert regions.status(HOME)["status"] == "available"
