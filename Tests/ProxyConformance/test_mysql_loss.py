@@ -322,6 +322,17 @@ def test_a_replica_without_read_only_does_not_replace_its_source(maria_pair):
         assert one(c, "SELECT @@server_id") == 2
 
 
+def test_a_former_writer_does_not_replace_a_promoted_one_that_has_been_idle(maria_pair):
+    await_role_checks(maria_pair.replica, 1)
+    maria_pair.primary.stop()
+    maria_pair.promote()
+    with maria_pair.connect() as c:
+        assert one(c, "SELECT @@server_id") == 2
+        maria_pair.primary.start()
+        await_role_checks(maria_pair.primary, 2)
+        assert one(c, "SELECT @@server_id") == 2
+
+
 @mariadb_only
 def test_a_source_that_returns_does_not_replace_a_writer_that_is_ahead(maria_pair):
     maria_pair.primary.stop()

@@ -42,6 +42,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var isEpoch = false
         /// It lacks transactions that the current writer had at its last answer.
         var isBehind = false
+        var hasBeenReader = false
         /// The probe of a writer that this target was seen to replicate from while it claimed to be one too.
         var source: Int?
         /// When its lag exceeded the limit although there was a writer.
@@ -247,6 +248,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             probes[other].successor = nil
         }
         probes[index].isEpoch = answer.isEpoch
+        if !answer.isWriter { probes[index].hasBeenReader = true }
         probes[index].isBehind = probes.contains {
             $0.id != connection.id && $0.target == current.writer && $0.generation > answer.generation
         }
@@ -285,7 +287,8 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         probes[index].source = source?.id ?? probe.source
     }
 
-    /// Older writers are stale. Ties go to the first in the configuration.
+    /// Older writers are stale. Ties go to the current one if it was promoted, which logs nothing in MySQL, and
+    /// otherwise to the first in the configuration.
     private func newestWriter() -> Int? {
         let writers = probes.filter { probe in
             probe.member?.isWriter == true && !probes.contains { $0.id == probe.successor }
@@ -297,7 +300,8 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         // Their positions overtake each other all the time.
         if candidates.allSatisfy(isInRing) { return (candidates.first { !$0.isBehind } ?? candidates.first)?.id }
         let newest = candidates.map(\.generation).max()
-        return candidates.first { $0.generation == newest }?.id
+        let tied = candidates.filter { $0.generation == newest }
+        return (tied.first { $0.hasBeenReader && $0.target == current.writer } ?? tied.first)?.id
     }
 
     /// Whether a writer's sources lead back to it.
