@@ -643,6 +643,22 @@ def test_a_query_does_not_hold_up_a_failover(fresh):
 
 
 @pytest.mark.long
+def test_a_catalog_lock_of_the_lost_primary_does_not_hold_up_a_failover(fresh):
+    fresh.spread("aurora-postgresql")
+    with contextlib.closing(fresh.connect(HOME)) as locker, fresh.connect(AWAY) as idle:
+        def is_locked():
+            return idle.execute("SELECT FROM pg_locks WHERE relation = 1260 AND mode = 'AccessExclusiveLock'").fetchall()
+        assert not is_locked()
+        locker.execute("BEGIN; LOCK pg_authid; SELECT pg_switch_wal()")
+        until("the lock is replayed", is_locked, 30)
+        fresh.by_name[HOME].crash()
+    fresh.fail_over(AWAY)
+    until("the failover has ended", lambda: fresh.describe(AWAY)["Status"] == "available", 60)
+    with fresh.connect(AWAY) as connection:
+        assert connection.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
+
+
+@pytest.mark.long
 def test_a_secondary_that_waits_for_a_transaction_of_the_lost_primary_is_promoted(fresh):
     """After a restart, a standby serves only once no transaction has more than 64 subtransactions."""
     away = fresh.by_name[AWAY]

@@ -129,11 +129,15 @@ package final class PostgresLink: EngineLink {
             }
         }
         guard facts.first == "t" else { return .done }
-        try query(
-            """
-            SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'
-                AND xact_start IS NOT NULL AND \(Self.isForeignSession) AND \(Self.replayAwaitsQuery)
-            """)
+        do {
+            try query(
+                """
+                SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'
+                    AND xact_start IS NOT NULL AND \(Self.isForeignSession) AND \(Self.replayAwaitsQuery)
+                """)
+        } catch let error as EngineError where error.cause == .lockTimeout {
+            // The lost primary held a lock on a catalog, which only the promotion releases.
+        }
         let row = try query("SELECT CASE WHEN pg_is_in_recovery() THEN pg_promote(true, 1) END, pg_is_in_recovery()")
         return row.last == "f" ? .done : .pending
     }
