@@ -168,6 +168,17 @@ def test_a_reader_starts_from_the_settings_that_the_api_gave_the_writer(make_reg
     assert shown() == ["2000", "8MB", "0"]
 
 
+@pytest.mark.long
+def test_a_reader_of_up_starts_from_the_settings_that_the_api_gave_the_writer(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    assert region.perform("ensureInstance", cluster="demo", instance="demo-1", generation=1, settings={"work_mem": "7MB"})
+    region.down()
+    region.up("--readers", 1)
+    with psycopg.connect(wait_all(region, 2)["readers"][0]["url"]) as connection:
+        assert connection.execute("SHOW work_mem").fetchone() == ("7MB",)
+
+
 def test_failover_on_request(region, capsys):
     def act(before):
         target = before["readers"][0]["id"]

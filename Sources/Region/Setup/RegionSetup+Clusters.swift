@@ -91,6 +91,17 @@ extension RegionSetup {
         try metadata.instances().contains { $0.id == name || $0.apiName == name }
     }
 
+    /// What a reader added outside the API starts from. The API keeps a cluster's parameters in the settings of each
+    /// instance, and the reader must not serve without them: they may demand TLS.
+    func inheritedSettings(in cluster: ClusterRecord) throws -> [String: String] {
+        let members = try metadata.instances(of: cluster.id)
+        guard members.contains(where: { $0.generation > 0 }),
+            let writer = members.first(where: { $0.id == cluster.writer })
+        else { return [:] }
+        // The activity setting names the writer.
+        return writer.settings.filter { $0.key != ActivityIdentity.setting }
+    }
+
     /// Adds any missing requested readers to the clusters of `up`.
     func addReaders(to kinds: [EngineKind]) throws {
         guard let wanted = options.readers else { return }
@@ -104,6 +115,7 @@ extension RegionSetup {
                 number += 1
                 guard try !isInstanceName(id) else { continue }
                 var record = InstanceRecord(id: id, cluster: cluster.id)
+                record.settings = try inheritedSettings(in: cluster)
                 try completeNewInstance(&record)
                 try metadata.save(record)
                 members.append(id)

@@ -35,7 +35,7 @@ extension Supervisor {
                     backups.reopen(cluster.volume)
                     // The API numbers its starts, and gives all settings itself.
                     if record.generation == 0 {
-                        record.settings = try inheritedSettings(in: cluster).merging(record.settings) { $1 }
+                        record.settings = try setup.inheritedSettings(in: cluster).merging(record.settings) { $1 }
                     }
                 }
             }
@@ -46,17 +46,6 @@ extension Supervisor {
         }
         // A retry of this command would find nothing changed.
         try retellingOnError(cluster) { try announce(record, after: known) }
-    }
-
-    /// What a reader added outside the API starts from. The API keeps a cluster's parameters in the settings of each
-    /// instance, and the reader must not serve without them: they may demand TLS.
-    private func inheritedSettings(in cluster: ClusterRecord) throws -> [String: String] {
-        let members = try setup.metadata.instances(of: cluster.id)
-        guard members.contains(where: { $0.generation > 0 }),
-            let writer = members.first(where: { $0.id == cluster.writer })
-        else { return [:] }
-        // The activity setting names the writer.
-        return writer.settings.filter { $0.key != ActivityIdentity.setting }
     }
 
     /// - Parameter before: nil if the instance is new
