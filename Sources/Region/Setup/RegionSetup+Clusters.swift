@@ -106,8 +106,8 @@ extension RegionSetup {
     func addReaders(to kinds: [EngineKind]) throws {
         guard let wanted = options.readers else { return }
         for cluster in try metadata.clusters() where !cluster.isManaged && kinds.contains(cluster.engine) {
-            // The readers of a stopped cluster would run without a writer.
-            guard try metadata.instance(cluster.writer)?.isRunning != false else { continue }
+            // The API may have stopped the cluster, or be deleting it.
+            guard try metadata.instance(cluster.writer)?.isRunning == true else { continue }
             var members = try metadata.instances(of: cluster.id).map(\.id)
             var number = 1
             while members.count <= wanted {
