@@ -149,6 +149,14 @@ import Testing
         #expect(try await plane.observe().clusters.first?.writer?.generation == older.generation + forgotten + 1)
     }
 
+    @Test(.mustEnd) func `a cluster reports the port that the data plane has`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        let port = fixture.keeper.state.clusters["c"]?.port
+        try await fixture.keeper.update { $0.clusters["c"]?.port = 1234 }
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.port == port }
+    }
+
     @Test(.mustEnd) func `a cluster that was left down can be stopped`() async throws {
         try await make("c", ["i"])
         try await settle("c")

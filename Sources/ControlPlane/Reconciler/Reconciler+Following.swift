@@ -40,7 +40,7 @@ extension ClusterRecord {
             host = found.endpoint(.writer)?.host ?? host
             readerHost = found.endpoint(.reader)?.host ?? readerHost
         }
-        localHost = found.host
+        (localHost, port) = (found.host, found.port)
         if status != .deleting || incarnation == nil { incarnation = found.incarnation }
         writer = found.writerID ?? writer
         // Adopt a change made with `borealis up --backup-days`, unless an API change is still pending.
