@@ -16,9 +16,8 @@ protocol TopologyWatch: AnyObject {
 /// Polls every target of a group for its role, over a dedicated connection.
 ///
 /// The servers report their own roles (`topologyQuestion`), so the proxy follows a failover even with the control plane
-/// down. The polling interval is `calm`, or `alarmed` while there is no writer or after a connection was lost. If there
-/// are two writers (a failed one came back), the one with the higher timeline or transaction number wins, or the one
-/// that responds if the other does not.
+/// down. The polling interval is `calm`, or `alarmed` while there is no writer or after a connection was lost.
+/// `TargetRoles` judges the answers.
 final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch {
     private let calm = TimeAmount.milliseconds(1000)
     private let alarmed = TimeAmount.milliseconds(50)
@@ -37,18 +36,6 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var asked = false
         /// When the query was sent or the connection attempt began.
         var since: Int64 = 0
-        var member: Topology.Member?
-        var generation = 0
-        var isEpoch = false
-        /// It lacks transactions that the current writer had at its last answer.
-        var isBehind = false
-        var hasBeenReader = false
-        /// The probe of a writer that this target was seen to replicate from while it claimed to be one too.
-        var source: Int?
-        /// When its lag exceeded the limit although there was a writer.
-        var staleSince: Int64?
-        /// The probe of another writer that was seen in a later epoch. Cleared if this target's role or epoch changes.
-        var successor: Int?
         var failures = 0
         /// How many logins the target has refused. Each refusal makes the next attempt use the next credentials.
         var refusals = 0
@@ -66,7 +53,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     private let publish: (Topology) -> Void
     private var probes: [Probe] = []
     private var nextProbe = 0
-    private var writerHeard: Int64 = 0
+    private var roles = TargetRoles()
     private var file: TargetsFile?
     private var current = Topology()
     private var alarmUntil: Int64 = 0
@@ -106,6 +93,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             nextProbe += 1
             return Probe(id: nextProbe, target: target)
         }
+        roles.follow(probes.map(\.target))
     }
 
     private func index(_ connection: Backend) -> Int? { probes.firstIndex { $0.id == connection.id } }
@@ -222,7 +210,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         probes[index].connection = nil
         probes[index].isOpen = false
         probes[index].asked = false
-        probes[index].member = nil
+        roles.lose(connection.target)
         update()
     }
 
@@ -237,93 +225,19 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
                 "cannot read a reader's lag, and takes it as zero",
                 metadata: ["target": "\(connection.target)", "error": "\(error)"])
         }
-        let lag = lag(of: &probes[index], answer)
-        probes[index].member = Topology.Member(
-            target: connection.target, isWriter: answer.isWriter, lagSeconds: lag, isStreaming: answer.isStreaming,
-            origin: answer.origin)
-        if !answer.isWriter || answer.generation != probes[index].generation { probes[index].successor = nil }
-        // The successor is no longer ahead: for example, a reader that was promoted and is now a reader again.
-        for other in probes.indices
-        where probes[other].successor == connection.id && answer.generation <= probes[other].generation {
-            probes[other].successor = nil
-        }
-        probes[index].isEpoch = answer.isEpoch
-        if !answer.isWriter { probes[index].hasBeenReader = true }
-        probes[index].isBehind = probes.contains {
-            $0.id != connection.id && $0.target == current.writer && $0.generation > answer.generation
-        }
-        noteSources(after: index, receivingFrom: answer.upstream)
-        probes[index].generation = answer.generation
+        roles.note(
+            answer, from: connection.target, maximumLag: group.configuration.pool.maxReplicaLagSeconds,
+            now: Uptime.now())
         probes[index].wasSilent = false
         update()
-    }
-
-    /// The lag that counts for a reader. Without a writer, a disconnected one is not missing any writes, unless it had
-    /// fallen behind long before.
-    private func lag(of probe: inout Probe, _ answer: TopologyAnswer) -> Double {
-        if answer.isWriter { writerHeard = Uptime.now() }
-        if answer.isWriter || answer.lagSeconds <= group.configuration.pool.maxReplicaLagSeconds {
-            probe.staleSince = nil
-        } else if current.writer != nil, probe.staleSince == nil {
-            probe.staleSince = Uptime.now()
-        }
-        guard current.writer == nil else { return answer.lagSeconds }
-        if let since = probe.staleSince, writerHeard - since > patience { return Topology.unknownLag }
-        return answer.isCutOff ? 0 : answer.lagSeconds
-    }
-
-    /// A MySQL replica may have restarted without `read_only`. It is no writer until it stops replicating or its source
-    /// steps down, not even while that source is away.
-    private func noteSources(after index: Int, receivingFrom upstream: Int?) {
-        let probe = probes[index]
-        if probe.member?.isWriter != true {
-            for other in probes.indices where probes[other].source == probe.id { probes[other].source = nil }
-        }
-        guard probe.member?.isWriter == true, let upstream else {
-            probes[index].source = nil
-            return
-        }
-        let source = probes.first { $0.id != probe.id && $0.member?.isWriter == true && $0.member?.origin == upstream }
-        probes[index].source = source?.id ?? probe.source
-    }
-
-    /// Older writers are stale. Ties go to the current one if it was promoted, which logs nothing in MySQL, and
-    /// otherwise to the first in the configuration.
-    private func newestWriter() -> Int? {
-        let writers = probes.filter { probe in
-            probe.member?.isWriter == true && !probes.contains { $0.id == probe.successor }
-                && (!probes.contains { $0.id == probe.source && !$0.isBehind } || isInRing(probe))
-        }
-        let now = Uptime.now()
-        let heard = writers.filter { $0.silent(now) < silence }
-        let candidates = heard.isEmpty ? writers : heard
-        // Their positions overtake each other all the time.
-        if candidates.allSatisfy(isInRing) { return (candidates.first { !$0.isBehind } ?? candidates.first)?.id }
-        let newest = candidates.map(\.generation).max()
-        let tied = candidates.filter { $0.generation == newest }
-        return (tied.first { $0.hasBeenReader && $0.target == current.writer } ?? tied.first)?.id
-    }
-
-    /// Whether a writer's sources lead back to it.
-    private func isInRing(_ probe: Probe) -> Bool {
-        let sources = sequence(first: probe) { [probes] follower in probes.first { $0.id == follower.source } }
-        return sources.dropFirst().prefix(probes.count).contains { $0.id == probe.id }
     }
 
     private func update() {
         var topology = Topology()
         topology.targets = probes.map(\.target)
         topology.silent = probes.filter(\.wasSilent).map(\.target)
-        let writer = newestWriter()
-        let epoch = probes.first { $0.id == writer && $0.isEpoch }?.generation ?? 0
-        // This includes a writer that is down now, and may return while its successor is.
-        for index in probes.indices where probes[index].member?.isWriter != false && probes[index].generation < epoch {
-            probes[index].successor = writer
-        }
-        for probe in probes {
-            guard let member = probe.member, !member.isWriter || probe.id == writer else { continue }
-            topology.members.append(member)
-        }
+        let now = Uptime.now()
+        topology.members = roles.elect(overdue: probes.filter { $0.silent(now) >= silence }.map(\.target))
         let changed =
             topology.writer != current.writer || topology.members.map(\.target) != current.members.map(\.target)
         if changed {
