@@ -36,12 +36,11 @@ extension Supervisor {
     func watchOldBackups() {
         var next = ContinuousClock.now
         var wasInTheWay = false
-        var lastRoom = ContinuousClock.now
+        var shortage = Streak()
         while !isEnding {
             let seen = backups.leftovers.value
             let isShort = backups.store.isInTheWay
-            if !isShort { lastRoom = .now }
-            let isInTheWay = isShort && lastRoom.elapsed > Self.shortagePatience
+            let isInTheWay = shortage.lasts(Self.shortagePatience, if: isShort)
             if isInTheWay, !wasInTheWay {
                 logger.warning("deleting all but the newest backups: the clusters need the disk space")
                 next = .now
