@@ -73,8 +73,15 @@ package struct DataDirectory: Sendable {
     package func failure(_ role: String) -> String { "\(run)/\(role).error" }
     package func log(_ role: String) -> String { "\(path)/logs/\(role).log" }
     package func storage(_ role: String) -> String { "\(path)/storage/\(role)" }
-    package func instance(_ id: String) -> String { "\(path)/instances/\(id)" }
+    var instances: String { "\(path)/instances" }
+    package func instance(_ id: String) -> String { "\(instances)/\(id)" }
     package func engine(_ instance: String) -> String { "\(self.instance(instance))/engine" }
+
+    /// The storage processes that have a directory here. Does not access the directories' content. Other entries are the
+    /// operator's, such as the mount point of a node's disk.
+    func storageRoles() throws -> [String] {
+        try Directory.ownNames(in: "\(path)/storage").filter(RegionSetup.allStorageRoles.contains)
+    }
 
     /// Throws if an engine's account could not traverse the path to its instance directory.
     package func checkPassage(of account: EngineAccount?) throws {
@@ -101,7 +108,7 @@ package struct DataDirectory: Sendable {
         try make()
         try checkFormat()
         for name in ["keys", "tls", "run", "storage", "logs"] { try make("\(path)/\(name)", mode: 0o700) }
-        try make("\(path)/instances", mode: 0o711)
+        try make(instances, mode: 0o711)
         try make("\(path)/lib", mode: 0o755)
         for folder in [keys, tls] { Self.withdrawFromGroup(filesIn: folder) }
     }

@@ -18,9 +18,11 @@ import Testing
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
         try directory.prepare()
-        let (blocked, free) = ("\(directory.storage("a"))/metadata.sqlite", "\(directory.storage("b"))/metadata.sqlite")
+        let blocked = "\(directory.storage("storage-a"))/metadata.sqlite"
+        let free = "\(directory.storage("storage-b"))/metadata.sqlite"
+        try files.createDirectory(atPath: directory.storage("disk2"), withIntermediateDirectories: true)
         try files.createDirectory(atPath: blocked, withIntermediateDirectories: true)
-        try files.createDirectory(atPath: directory.storage("b"), withIntermediateDirectories: true)
+        try files.createDirectory(atPath: directory.storage("storage-b"), withIntermediateDirectories: true)
         let metadata = try MetadataStore(path: directory.metadata)
         let copies = MetadataCopies(directory: directory, logger: Logger(label: "test"))
         for layout in ["compact", "zones"] {
@@ -30,6 +32,7 @@ import Testing
         }
         try files.removeItem(atPath: blocked)
         try wait(for: "zones", in: blocked)
+        #expect(try files.contentsOfDirectory(atPath: directory.storage("disk2")).isEmpty, "it is no storage process's")
     }
 
     @Test func `restored metadata never supersedes the changes that it has lost`() throws {
@@ -60,10 +63,11 @@ import Testing
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
         try directory.prepare()
-        try files.createDirectory(atPath: directory.storage("a"), withIntermediateDirectories: true)
+        try files.createDirectory(atPath: directory.storage("storage-a"), withIntermediateDirectories: true)
         let copies = MetadataCopies(directory: directory, logger: Logger(label: "test"))
         #expect(try copies.knowledge() == Knowledge.none)
-        try Data(repeating: 1, count: 4096).write(to: URL(fileURLWithPath: "\(directory.storage("a"))/metadata.sqlite"))
+        let copy = "\(directory.storage("storage-a"))/metadata.sqlite"
+        try Data(repeating: 1, count: 4096).write(to: URL(fileURLWithPath: copy))
         #expect(throws: (any Error).self) { try copies.knowledge() }
     }
 
@@ -73,7 +77,7 @@ import Testing
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
         try directory.prepare()
-        let copy = "\(directory.storage("a"))/metadata.sqlite"
+        let copy = "\(directory.storage("storage-a"))/metadata.sqlite"
         try files.createDirectory(atPath: copy, withIntermediateDirectories: true)
         let metadata = try MetadataStore(path: directory.metadata)
         try metadata.set("layout", to: "compact")
@@ -84,9 +88,9 @@ import Testing
         try until { log.entries.count >= 3 }
         #expect(log.entries.prefix(3).map(\.level) == [.warning, .debug, .debug])
 
-        try files.moveItem(atPath: directory.storage("a"), toPath: "\(directory.path)/away")
+        try files.moveItem(atPath: directory.storage("storage-a"), toPath: "\(directory.path)/away")
         try until { log.entries.count { $0.level == .warning } > 1 }
-        try files.createDirectory(atPath: directory.storage("a"), withIntermediateDirectories: false)
+        try files.createDirectory(atPath: directory.storage("storage-a"), withIntermediateDirectories: false)
         // A change triggers an immediate retry.
         try copies.save(metadata)
         try wait(for: "compact", in: copy)

@@ -176,7 +176,9 @@ package final class MetadataCopies: Sendable {
     package func knowledge() throws -> Knowledge { try paths().map(Self.knowledge(in:)).max() ?? .none }
 
     private func paths() throws -> [String] {
-        try storageRoles().map { "\(directory.path)/\(Self.place(of: $0))" }.filter { !PrivateFile.isAbsent($0) }
+        try directory.storageRoles().map { "\(directory.path)/\(Self.place(of: $0))" }.filter {
+            !PrivateFile.isAbsent($0)
+        }
     }
 
     private static func knowledge(in path: String) throws -> Knowledge {
@@ -211,7 +213,7 @@ package final class MetadataCopies: Sendable {
             try Self.put(MetadataStore(path: best.path, isReadOnly: true).database, in: directory.metadata)
             return best.path
         }
-        let used = try storageRoles().map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
+        let used = try directory.storageRoles().map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
         guard let used else { return nil }
         throw RegionError(
             "\(directory.metadata) is missing or empty, but \(used) holds volumes",
@@ -227,12 +229,10 @@ package final class MetadataCopies: Sendable {
     /// A copy's path relative to the data directory.
     private static func place(of role: String, _ name: String = name) -> String { "storage/\(role)/\(name)" }
 
-    /// The storage processes that have a directory here. Does not access the directories' content.
-    private func storageRoles() throws -> [String] { try Directory.ownNames(in: "\(directory.path)/storage") }
-
-    /// Like `storageRoles`, but repeats the last answer after an error, so that no copy passes for written.
+    /// Like `DataDirectory.storageRoles`, but repeats the last answer after an error, so that no copy passes for
+    /// written.
     private func lastingRoles() -> [String] {
-        let found = try? storageRoles()
+        let found = try? directory.storageRoles()
         return listed.withLock { listed in
             listed = found ?? listed
             return listed

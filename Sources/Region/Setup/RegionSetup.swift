@@ -245,6 +245,9 @@ struct RegionSetup {
     /// The name of a zone's storage process in the `zones` layout.
     static func storageRole(ofZone zone: String) -> String { "storage-\(zone)" }
 
+    /// Those of either layout.
+    static let allStorageRoles = [Layout.compact, .zones].flatMap(storageRoles).map(\.role)
+
     /// The processes of the layout and the nodes they host.
     private static func storageRoles(_ layout: Layout) -> [(role: String, nodes: [NodeID])] {
         let zones = RegionDefaults.zones.map { zone in
