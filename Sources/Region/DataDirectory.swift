@@ -41,6 +41,11 @@ package struct DataDirectory: Sendable {
 
     package init(path: String) { self.path = path }
 
+    /// The inverse of `instance`.
+    init(holding instance: String) {
+        path = ((instance as NSString).deletingLastPathComponent as NSString).deletingLastPathComponent
+    }
+
     /// The default: $XDG_STATE_HOME/borealis, or else ~/.local/state/borealis; root's is /var/lib/borealis, because the
     /// engine's account cannot pass through root's home.
     package static func standard(environment: [String: String]) -> String {

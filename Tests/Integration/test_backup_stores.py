@@ -342,10 +342,13 @@ def test_a_backup_to_another_disk_does_not_fill_the_data_disk(make_region, tmp_p
 
 @pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
-def test_a_restore_that_does_not_fit_costs_no_restore_points(make_region):
+@pytest.mark.parametrize("own_disks", [[], ["instances"]], ids=["shared", "apart"])
+def test_a_restore_that_does_not_fit_costs_no_restore_points(make_region, own_disks):
     region = make_region(arguments=["--no-api"])
     with contextlib.closing(FullDisk(region.directory, 4000)) as disk:
         disk.mount()
+        for name in own_disks:
+            FullDisk(region.directory / name, 4000).mount()
         region.up()
         with region.connect() as connection:
             connection.execute(

@@ -8,6 +8,9 @@ internal import Keyring
 
 /// The program that fills a volume from a backup. It runs under the shim.
 package enum Fill {
+    /// How long to wait for room while no cache gives way.
+    private static let patience = Duration.seconds(10)
+
     /// Prints its progress, one line per update.
     package static func run(configurationPath: String) throws {
         let command: FillCommand = try ConfigurationFile.load(configurationPath)
@@ -31,8 +34,10 @@ package enum Fill {
     /// and other clusters' data may be on the same disk. It must stop well before `isNearlyGone`, which would cost
     /// every cluster its older restore points.
     private static func checkRoom(for bytes: UInt64, in directory: String) throws {
-        guard let room = DiskRoom(directory), !room.clear(bytes, patience: .seconds(10)) else { return }
-        throw room.shortage
+        guard let own = DiskRoom(directory) else { return }
+        guard own.clear(bytes, patience: patience) else { throw own.shortage }
+        let short = DiskRoom(ofStorageBeside: directory) { $0.device != own.device && !$0.has(0) }
+        if let short, !short.clear(0, patience: patience) { throw short.shortage }
     }
 }
 

@@ -65,7 +65,7 @@ extension InstanceRunner {
                 startThread("restore") { [self] in followRestoration(process) }
                 shortage.watch(process, patience: .zero)
             } else if isSecondary {
-                // Long enough for `makeRoomForReseeds` to give up the cluster's former copy.
+                // `makeRoomForReseeds` gives up the cluster's former copy meanwhile. A faster seed starts again.
                 shortage.watch(process, patience: .seconds(15))
             }
         }

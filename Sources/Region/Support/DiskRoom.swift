@@ -67,3 +67,15 @@ struct DiskRoom {
     /// A smaller gain in free space does not count as progress.
     private static let gainMin: UInt64 = 1 << 20
 }
+
+extension DiskRoom {
+    /// The fullest disk of the storage processes on an instance's machine, if most of them are short. One zone's does
+    /// not count if the machine has the others.
+    init?(ofStorageBeside instance: String, where isShort: (DiskRoom) -> Bool) {
+        let directory = DataDirectory(holding: instance)
+        let paths = ((try? directory.storageRoles()) ?? []).map(directory.storage)
+        let short = paths.compactMap(DiskRoom.init).filter(isShort)
+        guard short.count * 2 > paths.count, let fullest = short.min(by: { $0.free < $1.free }) else { return nil }
+        self = fullest
+    }
+}
