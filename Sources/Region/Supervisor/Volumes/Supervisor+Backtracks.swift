@@ -146,7 +146,7 @@ extension Supervisor {
     private func checkRoom(toRestore point: RestorePoint) throws {
         let nodes = try setup.metadata.nodes().filter { $0.state == .member && hosts[$0.id.zoneName] == nil }
         var needs = nodes.map { (path: $0.directory ?? directory.storage($0.role), bytes: point.bytes) }
-        needs.insert((directory.path, point.groups.map(\.bytes).max() ?? 0), at: 0)
+        needs.insert((directory.instances, point.groups.map(\.bytes).max() ?? 0), at: 0)
         let rooms = needs.compactMap { need in DiskRoom(need.path).map { (need: need, room: $0) } }
         var checked: Set<UInt64> = []
         for ((path, _), room) in rooms where checked.insert(room.device).inserted {
