@@ -87,7 +87,7 @@ extension StorageHost {
             }
             let directory = nodeDirectory(node.node)
             let layers = disk(of: node.node).perform { DiskSpace(at: directory) } ?? nil
-            node.freeBytes = [DiskSpace(at: configuration.directory), layers].compactMap { $0?.free }.min()
+            node.freeBytes = [DiskSpace(at: configuration.directory + "/journal"), layers].compactMap { $0?.free }.min()
             return node
         }
     }
