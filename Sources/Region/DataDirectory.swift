@@ -113,7 +113,7 @@ package struct DataDirectory: Sendable {
         try make()
         try checkFormat()
         for name in ["keys", "tls", "run", "storage", "logs"] { try make("\(path)/\(name)", mode: 0o700) }
-        try make(instances, mode: 0o711)
+        try makeUnlessDiskHasFailed(instances, mode: 0o711)
         try make("\(path)/lib", mode: 0o755)
         for folder in [keys, tls] { Self.withdrawFromGroup(filesIn: folder) }
     }
@@ -244,6 +244,12 @@ package struct DataDirectory: Sendable {
                 "cannot use \(path): \(Errno.text(errno))",
                 remedy: "run as its owner, or choose another --data, such as a new directory within it")
         }
+    }
+
+    /// Like `make`, for a directory whose failed disk must not keep the rest of the machine down. Its users report it.
+    func makeUnlessDiskHasFailed(_ path: String, mode: UInt32) throws {
+        if access(path, W_OK) != 0, errno == EROFS || errno == EIO { return }
+        try make(path, mode: mode)
     }
 
     /// Makes an instance's directory if its disk allows. The instance reports a broken disk itself, and must still get

@@ -17,7 +17,7 @@ import pytest
 from harness.bad_blocks import BLOCK, WornImage
 from harness.bank import SETTINGS, transfers
 from harness.cluster import verify
-from harness.image import FullDisk, Image, without_clusters
+from harness.image import FullDisk, Image, read_only, without_clusters
 from harness.region import DEADLINE, amcheck, is_alive, until
 
 # The ioctl that maps a file's block to the disk's.
@@ -218,16 +218,27 @@ def test_a_read_only_cache_does_not_block_changes_to_the_cluster(make_region):
         pytest.skip("needs root to mount")
     region = make_region(layout="zones", arguments=["--no-api"])
     region.up()
-    cache = region.directory / "instances/demo-1"
-    subprocess.run(["mount", "--bind", "-o", "ro", cache, cache], check=True)
-    try:
+    with read_only(region.directory / "instances/demo-1"):
         region.command("instance", "add")
         # The writer fails at the checkpoint for its new reader.
         region.wait("the reader takes over", lambda status: region.cluster(status)["writer"]["id"] == "demo-2")
         with region.connect() as connection:
             connection.execute("CREATE TABLE later ()")
-    finally:
-        subprocess.run(["umount", "--lazy", cache], check=True)
+
+
+@pytest.mark.long
+def test_a_region_starts_although_the_disk_of_one_zone_is_read_only(make_region):
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount")
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    region.down()
+    with read_only(region.directory / "storage/storage-b"):
+        region.up()
+        with region.connect() as connection:
+            connection.execute("CREATE TABLE kept ()")
+        assert "Read-only" in region.command("status", check=False).stdout
+        region.down()
 
 
 def test_a_full_cache(make_region):

@@ -4,6 +4,7 @@
 import concurrent.futures
 import fcntl
 import json
+import os
 import pathlib
 import shutil
 import signal
@@ -21,6 +22,7 @@ from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
 from harness.failing_calls import failing_from_start, needs_tracing
 from harness.hosts import ADDRESSES, Machines, parameter_groups, revision
+from harness.image import read_only
 from harness.region import kill, moment, timestamp, until
 
 
@@ -595,6 +597,17 @@ def test_a_host_that_starts_removes_the_files_of_deleted_instances(make_region):
     machines.start("c")
     assert [path for path in host.directory.rglob("*spare*") if not path.name.startswith("spare-")] == []
     region.down()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount")
+def test_a_host_with_a_read_only_disk_for_caches_starts_its_nodes(make_region):
+    machines = Machines(make_region)
+    machines.kill("b")
+    machines.region.wait_nodes("down", ["b1", "b2"])
+    with read_only(machines.by_zone["b"].directory / "instances"):
+        machines.start("b")
+        machines.region.wait_nodes("up", ["b1", "b2"])
 
 
 @pytest.mark.long

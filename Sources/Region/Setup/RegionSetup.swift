@@ -281,7 +281,11 @@ struct RegionSetup {
             let zone = nodes[0].zoneName
             let isHere = host(ofZone: zone) == nil
             // Done here rather than when settings are written, which would make a failover wait for a hung disk.
-            if isHere { try directory.make(directory.storage(role), mode: 0o700) }
+            if layout == .compact {
+                try directory.make(directory.storage(role), mode: 0o700)
+            } else if isHere {
+                try directory.makeUnlessDiskHasFailed(directory.storage(role), mode: 0o700)
+            }
             var hosted =
                 known[role] ?? nodes.map { NodeRecord(id: $0, role: role, host: RegionDefaults.host, port: 0) }
             var place = (host: hosted[0].host, port: hosted[0].port)

@@ -128,6 +128,16 @@ class FullDisk:
         subprocess.run(["umount", "-l", self.directory], check=False)
 
 
+@contextlib.contextmanager
+def read_only(directory):
+    """Like a disk that the kernel has remounted after an error. Needs root."""
+    subprocess.run(["mount", "--bind", "-o", "ro", directory, directory], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", directory], check=True)
+
+
 def without_clusters(region):
     """Creates the region's directories, so that a disk can be mounted in one of them."""
     region.up("--no-demo")
