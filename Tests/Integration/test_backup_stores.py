@@ -323,6 +323,28 @@ def test_a_disk_that_is_not_mounted(make_region, tmp_path):
 
 @pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_disk_that_is_not_mounted_in_the_data_directory(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--no-demo")
+    region.command("backup", "list")
+    region.down()
+    backups = region.directory / "backups"
+    with contextlib.closing(FullDisk(backups, 500)) as disk:
+        disk.mount()
+        region.up()
+        region.command("backup", "create", "first")
+        region.down()
+    region.up()
+    with pytest.raises(Failed, match="is not the one that this region has used") as failure:
+        region.command("backup", "create", "second")
+    assert [path.name for path in backups.iterdir()] == ["store"]
+    # The remedy for a disk that is gone for good.
+    (backups / "store").write_text(re.search(r"write (\w+) into", failure.value.line)[1])
+    region.command("backup", "create", "second")
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
 def test_a_backup_to_another_disk_does_not_fill_the_data_disk(make_region, tmp_path):
     region = make_region(arguments=["--no-api"])
     with contextlib.closing(FullDisk(region.directory, 1500)) as disk:

@@ -39,11 +39,11 @@ struct BackupStore: ObjectStore {
         return DiskRoom(path)
     }
 
+    var isInDataDirectory: Bool { address.hasPrefix(directory + "/") }
+    var sharesDataDisk: Bool { room.map { $0.device == DiskRoom(directory)?.device } ?? false }
+
     /// Whether the backups share a nearly full disk with the storage nodes.
-    var isInTheWay: Bool {
-        guard let room, room.isNearlyGone else { return false }
-        return room.device == DiskRoom(directory)?.device
-    }
+    var isInTheWay: Bool { room?.isNearlyGone == true && sharesDataDisk }
 
     var lackOfRoom: ObjectStoreError {
         ObjectStoreError(

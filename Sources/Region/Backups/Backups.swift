@@ -355,6 +355,7 @@ final class Backups: Sendable {
         let known = try setup.metadata.setting(setting)
         // An operator may have written it, with a line feed.
         let found = try store.get("store").map { String(decoding: $0, as: UTF8.self).filter { !$0.isWhitespace } }
+        let mayBeEmptied = try noteDisk(isKnown: known != nil && found == known)
         if let known, found == known { return }
         if let found, found.count > 16 || UInt64(found, radix: 16) == nil {
             throw RegionError(
@@ -366,8 +367,7 @@ final class Backups: Sendable {
             (state.snapshots, state.damagedSnapshots) = (nil, [:])
             for id in state.volumes.keys { state.volumes[id]?.points = [] }
         }
-        // A store within the data directory is exempt: the user may have deleted all its backups.
-        if let known, !store.address.hasPrefix(setup.directory.path + "/") {
+        if let known, !mayBeEmptied {
             guard found != nil else {
                 throw RegionError(
                     "the backup store \(store.address) has no ID",
@@ -386,6 +386,20 @@ final class Backups: Sendable {
             try setup.metadata.set(unusedSetting, to: name)
         }
         try setup.metadata.set(setting, to: name)
+    }
+
+    /// Remembers whether a store within the data directory has a disk of its own on this machine.
+    ///
+    /// - Parameter isKnown: whether the store has the id that it had last time
+    /// - Returns: whether it is exempt from `recogniseStore`. The user may delete all backups in the data directory, but
+    ///   if their disk has gone, it is just not mounted.
+    private func noteDisk(isKnown: Bool) throws -> Bool {
+        guard store.isInDataDirectory else { return false }
+        let setting = "own disk of store \(store.address) in zone \(RegionSetup.ownZone(setup.hosts) ?? "")"
+        let (hasOwnDisk, hadOwnDisk) = (!store.sharesDataDisk, try setup.metadata.setting(setting) == "yes")
+        guard isKnown || hasOwnDisk else { return !hadOwnDisk }
+        if hasOwnDisk != hadOwnDisk { try setup.metadata.set(setting, to: hasOwnDisk ? "yes" : "no") }
+        return true
     }
 
     /// Saves the cluster note, which records that this process backs the volume up. A copy of the region has the same
