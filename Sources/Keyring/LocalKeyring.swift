@@ -102,6 +102,9 @@ package final class LocalKeyring: KeyProvider {
         keys.withLock { $0.key(key.masterKey)?.current ?? .max < key.version }
     }
 
+    /// Whether this key ring has no version at all of the master key that a secret is sealed under.
+    package func lacksKey(of key: WrappedKey) -> Bool { keys.withLock { $0.key(key.masterKey) == nil } }
+
     /// Whether replacing a file with `content` would lose a key that is not due for deletion. A damaged one may.
     package static func wouldLoseKeys(replacing file: Data, with content: Data) -> Bool {
         guard var old = decode(file) else { return file != content }

@@ -189,6 +189,9 @@ def test_a_key_ring_that_lacks_one_key_stops_only_its_cluster(own):
     restart(own, lambda: path.write_text(outdated))
     until("the other cluster is available", lambda: state(own.region, other)["status"] == "available")
     assert state(own.region, name)["status"] == "locked"
+    # Neither key ring would then open both clusters.
+    assert "restore its newest copy" in own.region.command("volume", "rotate-key", check=False).stderr
+    assert path.read_text() == outdated
     restart(own, lambda: path.write_text(current))
     until("the cluster is available", lambda: state(own.region, name)["status"] == "available")
 

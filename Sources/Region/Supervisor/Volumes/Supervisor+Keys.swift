@@ -52,8 +52,10 @@ extension Supervisor {
             throw KeyRefusal(.wrongState, "no key can be made while the region's other machines are unreachable")
         }
         // There would be two keys of one version number, and no key ring could hold both.
-        let used = try setup.metadata.volumes().map(\.dataKey) + setup.metadata.clusters().map(\.password) + others
-        guard let key = used.first(where: setup.keyring.predates) else { return }
+        let own = try setup.metadata.volumes().map(\.dataKey) + setup.metadata.clusters().map(\.password)
+        // A backup under an unknown key may be another region's.
+        guard let key = (own + others).first(where: setup.keyring.predates) ?? own.first(where: setup.keyring.lacksKey)
+        else { return }
         throw KeyRefusal(
             .wrongState, "the key ring lacks version \(key.version) of \(key.masterKey): restore its newest copy")
     }
