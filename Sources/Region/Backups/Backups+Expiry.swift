@@ -181,17 +181,17 @@ extension Backups {
         return isWhole ? newest.lsn : 0
     }
 
-    /// The data keys of everything that exists or can be restored.
+    /// The data keys of everything that exists or can be restored, and the passwords that a restore needs.
     func keysInUse() throws -> [WrappedKey] {
         // The order matters: a cluster's backups are in the object store before the cluster is forgotten.
         var found = try setup.metadata.volumes().map(\.dataKey)
         found += try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey)
-        found += try readSnapshots().values.map(\.cluster.dataKey)
+        found += try readSnapshots().values.flatMap { [$0.cluster.dataKey, $0.cluster.password] }
         let formers = try setup.metadata.formerVolumes()
         // Only snapshots remain of these volumes.
         let over = formers.filter { !$0.isKept }.map(\.id)
         for volume in try Set(catalog.volumes() + formers.map(\.id)).subtracting(over) {
-            if let note = try catalog.note(of: volume) { found.append(note.dataKey) }
+            if let note = try catalog.note(of: volume) { found += [note.dataKey, note.password] }
         }
         return found
     }
