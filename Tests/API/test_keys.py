@@ -223,6 +223,16 @@ def test_an_old_copy_of_the_key_ring_is_not_rotated(own):
 
 
 @pytest.mark.long
+def test_a_recovery_rotates_no_key_before_it_has_found_the_backups(own):
+    kms = own.client("kms")
+    kms.enable_key_rotation(KeyId=kms.create_key()["KeyMetadata"]["KeyId"])
+    with running("--no-demo", "--keyring", own.region.directory / "keys/keyring.json") as heir:
+        restart(heir, lambda: let_days_pass(heir.region, 366))
+        heir.region.wait_logged("region", "has none of the lost region's backups")
+        assert not heir.region.has_logged("a master key was rotated")
+
+
+@pytest.mark.long
 def test_lost_access_keys_are_not_replaced_silently(own):
     path = own.region.directory / "keys/access.json"
     keys = path.read_text()

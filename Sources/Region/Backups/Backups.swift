@@ -343,16 +343,28 @@ final class Backups: Sendable {
         }
     }
 
+    private var identitySetting: String { "store \(store.address)" }
     /// Holds the id that this region gave the store, until it sends a backup there.
     private var unusedSetting: String { "unused store \(store.address)" }
+
+    /// Like `keysInUse`, for what the region does unasked.
+    /// - Throws: also if a recovery has so far found an empty store, whose disk may yet be mounted
+    func keysInUseOnceFound() throws -> [WrappedKey] {
+        let (keys, metadata) = (try keysInUse(), setup.metadata)
+        guard keys.isEmpty, try metadata.setting(RegionSetup.recoveredSetting) != nil,
+            let unused = try metadata.setting(unusedSetting), try unused == metadata.setting(identitySetting)
+        else { return keys }
+        throw RegionError(
+            "\(store.address) has none of the lost region's backups",
+            remedy: "mount its disk, check --backups, or create a cluster")
+    }
 
     /// Verifies the object store's identity. An unmounted disk looks like an empty directory: backups would go to
     /// another disk, and later ones would lack the objects written there.
     ///
     /// The store's id is kept in one of its objects and in the metadata.
     func recogniseStore() throws {
-        let setting = "store \(store.address)"
-        let known = try setup.metadata.setting(setting)
+        let known = try setup.metadata.setting(identitySetting)
         // An operator may have written it, with a line feed.
         let found = try store.get("store").map { String(decoding: $0, as: UTF8.self).filter { !$0.isWhitespace } }
         let mayBeEmptied = try noteDisk(isKnown: known != nil && found == known)
@@ -385,7 +397,7 @@ final class Backups: Sendable {
             try store.put("store", Data(name.utf8))
             try setup.metadata.set(unusedSetting, to: name)
         }
-        try setup.metadata.set(setting, to: name)
+        try setup.metadata.set(identitySetting, to: name)
     }
 
     /// Remembers whether a store within the data directory has a disk of its own on this machine.

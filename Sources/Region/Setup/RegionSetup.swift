@@ -73,6 +73,7 @@ struct RegionSetup {
         // metadata, so `isNew` does not tell.
         if known.isEmpty, options.keyring != nil {
             try metadata.set(Self.removedSetting, to: RegionDefaults.cluster)
+            try metadata.set(Self.recoveredSetting, to: "yes")
         }
         // Create no default cluster if other clusters exist or the user has removed it.
         let isUnused = try known.isEmpty && metadata.setting(Self.removedSetting) == nil
@@ -244,6 +245,9 @@ struct RegionSetup {
 
     /// The name of a zone's storage process in the `zones` layout.
     static func storageRole(ofZone zone: String) -> String { "storage-\(zone)" }
+
+    /// Set if the region began with the key ring of a lost one.
+    static let recoveredSetting = "recovered"
 
     /// Those of either layout.
     static let allStorageRoles = [Layout.compact, .zones].flatMap(storageRoles).map(\.role)

@@ -29,7 +29,7 @@ extension Supervisor {
     private func rotateDueKeys() throws {
         let rotated = try setup.keyring.rotateDue { due in
             // In a region that recovers a lost one, only the backups can show that the key ring is an old copy.
-            try checkNewKey(beside: backups.keysInUse().filter { due.contains($0.masterKey) })
+            try checkNewKey(beside: backups.keysInUseOnceFound().filter { due.contains($0.masterKey) })
         }
         for key in rotated {
             logger.notice(
@@ -113,7 +113,7 @@ extension Supervisor {
         let expired = setup.keyring.expired(at: Date(microseconds: ExpiryClock.now))
         guard !expired.isEmpty else { return }
         do {
-            let gone = try expired.subtracting(backups.keysInUse().map(\.masterKey))
+            let gone = try expired.subtracting(backups.keysInUseOnceFound().map(\.masterKey))
             guard !gone.isEmpty else { return }
             try setup.keyring.remove(gone)
             logger.notice("permanently deleted master keys", metadata: ["keys": "\(gone.sorted())"])
