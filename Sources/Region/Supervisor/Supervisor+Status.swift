@@ -245,8 +245,10 @@ extension Supervisor {
     }
 
     /// The nodes that are up but have lost their copies of these clusters' volumes, as on a new disk.
-    static func emptied(_ nodes: [NodeStatus], of clusters: [ClusterRecord]) -> Set<NodeID> {
-        let volumes = Set(clusters.filter { $0.state == .available }.map { "\($0.volume)" })
+    func emptied(_ nodes: [NodeStatus], of clusters: [ClusterRecord]) -> Set<NodeID> {
+        // A node does not list a volume whose key it cannot use.
+        let volumes = Set(
+            clusters.filter { $0.state == .available && setup.keyObstacle(to: $0) == nil }.map { "\($0.volume)" })
         // Such a node still gets the volumes that are created later.
         return nodes.lacking(volumes)
             .union(nodes.filter { !volumes.isEmpty && $0.state == .up && $0.segments.isEmpty }.map(\.node))
@@ -259,7 +261,7 @@ extension Supervisor {
             "two zones were restored from older copies (\($0))"
         }
         func status(of record: NodeRecord) -> NodeStatus? { answers[record.role]?.nodes.first { $0.node == record.id } }
-        let empty = Self.emptied(records.compactMap(status), of: clusters)
+        let empty = emptied(records.compactMap(status), of: clusters)
             .intersection(records.filter { $0.state == .member }.map(\.id))
         return records.map { record in
             let (keeper, detail) = (keeper(ofRole: record.role), status(of: record))

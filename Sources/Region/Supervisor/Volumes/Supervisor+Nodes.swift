@@ -70,7 +70,7 @@ extension Supervisor {
         if let remedy = Self.rollbackRemedy(nodes.compactMap(\.detail)) {
             throw RegionError("too few copies are left to replace \(node)", remedy: remedy)
         }
-        let empty = Self.emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
+        let empty = emptied(nodes.compactMap(\.detail), of: try setup.metadata.clusters()).map { "\($0)" }
         let lacking = nodes.filter { $0.state != .up || $0.detail?.isCutOff == true || empty.contains($0.id) }.map(\.id)
         let behind = nodes.filter { $0.detail?.groupsBehind ?? 0 > 0 && !lacking.contains($0.id) }.map(\.id)
         let working = nodes.count - lacking.count
@@ -225,7 +225,7 @@ extension Supervisor {
         else { return nil }
         if let partition = nodes.partition { return partition }
         let down = members.map { "\($0.id)" }.filter { id in !nodes.contains { $0.id == id && $0.state == .up } }
-        let isEmpty = Self.emptied(nodes.compactMap(\.detail), of: (try? setup.metadata.clusters()) ?? []).contains(old)
+        let isEmpty = emptied(nodes.compactMap(\.detail), of: (try? setup.metadata.clusters()) ?? []).contains(old)
         guard members.count - down.count - (isEmpty ? 1 : 0) < Membership.writeQuorum else { return nil }
         let others = down.filter { $0 != "\(old)" }.joined(separator: " or ")
         return others.isEmpty ? nil : "there is no write quorum: start \(others), on an empty machine if need be"
