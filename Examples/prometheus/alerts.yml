@@ -46,7 +46,7 @@ groups:
       - alert: BorealisBackupDamaged
         expr: BackupDamaged == 1
         labels: {severity: warning}
-        annotations: {summary: "Backups of {{ $labels.DBClusterIdentifier }} have lost objects."}
+        annotations: {summary: "Backups of {{ or $labels.DBClusterIdentifier `a former volume` }} have lost objects."}
       - alert: BorealisBackupCleanupFailed
         expr: BackupCleanupFailed == 1
         for: 2h

@@ -478,6 +478,20 @@ def test_a_backtrack_that_does_not_fit_leaves_the_cluster_running(make_region):
 
 
 @pytest.mark.long
+def test_a_loss_from_the_backups_of_a_former_volume_is_reported(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    then, volume = moment(), region.cluster()["volume"]
+    region.command("backup", "create", "before")
+    region.command("backtrack", "--to", then)
+    region.down()
+    max((region.directory / "backups" / volume).rglob("*"), key=os.path.getsize).unlink()
+    region.up()
+    region.wait("the loss is reported", lambda status: volume in status.get("formerBackupDamage", ""))
+    assert "backups of a former volume are missing" in region.command("status", check=False).stdout
+
+
+@pytest.mark.long
 def test_deleting_a_failed_snapshot_spares_another_regions(make_region, tmp_path):
     first, second = regions = [make_region(arguments=["--no-api"]) for _ in range(2)]
     for region in regions:

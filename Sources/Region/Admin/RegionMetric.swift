@@ -28,7 +28,7 @@ enum RegionMetric: String, CaseIterable {
         case .failovers: "The cluster's failovers, requested or not."
         case .failoverMilliseconds: "How long the cluster's latest failover took."
         case .backupFailed: "1 if the latest backup failed, or has finished no upload for five minutes."
-        case .backupDamaged: "1 if the cluster's backups are known to be damaged."
+        case .backupDamaged: "1 if the backups of a cluster, or else of a former volume, are known to be damaged."
         case .backupCleanupFailed: "1 if backups could not be expired or checked for lost objects."
         case .volumeDurableLSN: "The position up to which the volume's log is durable, in bytes."
         case .volumeBytesUsed: "The disk space of one copy of the volume."

@@ -52,6 +52,7 @@ extension StatusReport {
             }
             if let lag = lags.max() { text.add(.storageNodeLagBytes, labels, Int(clamping: lag)) }
         }
+        if formerBackupDamage != nil { text.add(.backupDamaged, [], 1) }
         text.add(.backupCleanupFailed, [], backupCleanupTrouble == nil ? 0 : 1)
         // A machine that is out of contact reports no restarts. Its count would seem to jump when it is back.
         for process in processes where process.machine == nil || process.pid != nil || process.restarts > 0 {

@@ -250,6 +250,8 @@ package struct StatusReport: Codable, Sendable {
     package var staleCopies: [String: String]?
     /// Why backups are neither expired nor checked for lost objects; omitted if they are.
     package var backupCleanupTrouble: String?
+    /// Like a cluster's `backupDamage`, for the backups of deleted clusters, or from before a backtrack or an upgrade.
+    package var formerBackupDamage: String?
     /// When the region's certificate authority expires, in ISO 8601; omitted until its last year.
     package var authorityExpiry: String?
     /// The clusters that do not run because of `--no-demo` or `--engine`; omitted if there are none.

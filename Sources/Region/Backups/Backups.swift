@@ -188,6 +188,12 @@ final class Backups: Sendable {
         }
     }
 
+    /// Like `damage(of:)`, for the volumes of deleted clusters and those that clusters have left.
+    func damage(besides current: [VolumeID]) -> String? {
+        let others = state.withLock { $0.volumes.keys.filter { !current.contains($0) } }
+        return others.compactMap(damage(of:)).min()
+    }
+
     // MARK: - Making restore points
 
     /// Begins the backups that are due.

@@ -35,6 +35,7 @@ extension Supervisor {
             if !isBrief { report.misrouting = MachineNetwork.misrouting(from: address.host, to: peers) }
         }
         report.backupCleanupTrouble = backups.cleanupTrouble
+        report.formerBackupDamage = backups.damage(besides: known.map(\.volume))
         report.authorityExpiry = setup.authority.nearExpiry?.formatted(.iso8601)
         let downZones = RegionDefaults.zones.filter(isDown(zone:))
         if !downZones.isEmpty { report.downZones = downZones }

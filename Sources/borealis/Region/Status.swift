@@ -68,6 +68,7 @@ struct Status: ParsableCommand {
             warn("the copy of the metadata at \(role) is out of date: \(trouble)")
         }
         if let trouble = report.backupCleanupTrouble { warn("backups cannot be expired or checked: \(trouble)") }
+        if let damage = report.formerBackupDamage { warn("backups of a former volume are \(damage)") }
         if let expiry = report.authorityExpiry {
             warn(
                 "the region's certificates expire at \(expiry): to renew them, run `borealis down` and `borealis up`, "
