@@ -402,8 +402,9 @@ def test_times_before_a_backtrack_stay_in_the_window(make_region):
     region = make_region(arguments=["--no-api"])
     region.up("--backup-days", 1)
 
-    def earliest():
-        return json.loads(region.command("backup", "list", "--json").stdout)["clusters"][0].get("backtrackFrom")
+    def earliest(name="demo"):
+        clusters = json.loads(region.command("backup", "list", "--json").stdout)["clusters"]
+        return next(cluster for cluster in clusters if cluster["cluster"] == name).get("backtrackFrom")
     before = until("the window is known", earliest)
     region.command("backtrack", "--cluster", "demo", "--to", moment())
     # Each takeover skips many LSNs, so these use up the GiB of history that the nodes keep.
@@ -412,6 +413,11 @@ def test_times_before_a_backtrack_stay_in_the_window(make_region):
         region.command("volume", "detach-cache")
     region.command("backup", "create", "after")
     assert until("the window is known", earliest) <= before
+    # A clone's history begins with it, not with its first backup, however long its source's log is.
+    region.command("clone", "twin", "--cluster", "demo")
+    with region.metadata() as metadata:
+        [since] = metadata.execute("SELECT since FROM cluster WHERE id = 'twin'").fetchone()
+    assert until("the clone's window is known", lambda: earliest("twin")) == since / 1e6
 
 
 @pytest.mark.long

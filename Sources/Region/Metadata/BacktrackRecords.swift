@@ -50,8 +50,6 @@ package struct VolumeExchange: Sendable {
     package var volume: VolumeRecord
     /// The backup to fill the new volume from. Nil if it already has its data.
     package var origin: RestoreSource?
-    /// Where the new volume's own log begins, if it already has its data.
-    package var start = LSN.zero
     package var id: String
     package var moment: UInt64
     /// The cluster's earliest backtrack time before the exchange, if known.

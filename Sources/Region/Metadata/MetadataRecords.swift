@@ -45,7 +45,7 @@ package struct ClusterRecord: Sendable {
     /// When `state` was set, in microseconds since 1970. For an available cluster, the start of its current volume
     /// span.
     package var since: UInt64 = 0
-    /// Where the volume's own log begins. Earlier LSNs belong to the volume that it was cloned from.
+    /// The end of the volume's log at `since`; 0 if unknown.
     package var start: UInt64 = 0
     /// The backtrack window; 0 if unspecified.
     package var backtrackSeconds = 0

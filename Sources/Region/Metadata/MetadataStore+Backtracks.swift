@@ -110,12 +110,12 @@ extension MetadataStore {
             let state = exchange.origin == nil ? ClusterRecord.State.cloned : .creating
             try db.execute(
                 sql: """
-                    UPDATE cluster SET volume = ?, state = ?, origin = ?, start = ?, isPaused = 0, majorVersion = ?,
+                    UPDATE cluster SET volume = ?, state = ?, origin = ?, isPaused = 0, majorVersion = ?,
                         upgrade = ifnull(?, upgrade) WHERE id = ?
                     """,
                 arguments: [
                     "\(exchange.volume.id)", state.rawValue, try exchange.origin.map { try Self.text($0) },
-                    Int64(bitPattern: exchange.start.value), exchange.majorVersion,
+                    exchange.majorVersion,
                     try exchange.upgrade.map { try Self.text($0) }, id,
                 ])
             return true

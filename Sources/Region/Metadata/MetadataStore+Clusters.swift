@@ -7,7 +7,7 @@ internal import GRDB
 package import Keyring
 package import NetworkModel
 internal import VolumeDriver
-internal import VolumeModel
+package import VolumeModel
 
 /// Clusters, their engine settings and their failovers.
 extension MetadataStore {
@@ -71,11 +71,12 @@ extension MetadataStore {
             ])
     }
 
-    package func setState(_ state: ClusterRecord.State, cluster: String) throws {
+    /// - Parameter start: the end of the volume's log, if that is known
+    package func setState(_ state: ClusterRecord.State, cluster: String, start: LSN = .zero) throws {
         try write { db in
             try db.execute(
-                sql: "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
-                arguments: [state.rawValue, Int64(Date().microseconds), cluster])
+                sql: "UPDATE cluster SET state = ?, since = ?, start = ? WHERE id = ?",
+                arguments: [state.rawValue, Int64(Date().microseconds), Int64(bitPattern: start.value), cluster])
             guard state == .available else { return }
             try Self.dropFallback(of: cluster, db)
             // After `fallBack`, the volume's backups are the cluster's own again.

@@ -19,8 +19,6 @@ extension Supervisor {
     private struct Content {
         var volume: VolumeRecord
         var origin: RestoreSource?
-        /// Where its own log begins.
-        var start = LSN.zero
         var nodes: [NodeID]
     }
 
@@ -65,7 +63,6 @@ extension Supervisor {
         _ = emit(.progress("restarting \(cluster.id) at the target time"))
         var exchange = VolumeExchange(
             cluster: cluster, volume: content.volume, origin: content.origin, id: request.id, moment: moment)
-        exchange.start = content.start
         exchange.majorVersion = span.majorVersion
         exchange.upgrade = upgrade
         if request.time == nil { exchange.upgrade?.volume = "\(content.volume.id)" }
@@ -110,13 +107,10 @@ extension Supervisor {
         if isKept, let source = volumes.first(where: { $0.id == span.volume }) {
             let end = try backups.durableEnd(of: source.id, told: span.until == nil ? durableEnd(of: cluster) : .zero)
             do {
-                var start = LSN.zero
                 let (volume, nodes) = try share(source, of: cluster.id, under: masterKey, emit: emit) { reader, nodes in
-                    let tail = try Self.place(of: moment, in: span, reader, nodes, end: end)
-                    start = tail.lsn
-                    return tail
+                    try Self.place(of: moment, in: span, reader, nodes, end: end)
                 }
-                return Content(volume: volume, start: start, nodes: nodes)
+                return Content(volume: volume, nodes: nodes)
             } catch is MergedAway {}
         }
         _ = emit(.progress("that time is only in the backups: restoring all of \(cluster.id) from them"))

@@ -25,7 +25,8 @@ extension Supervisor {
                     isAwaited = true
                     // A writer that is about to stop may report `created` for the volume that is being replaced.
                     if writer.created, writer.volume == "\(cluster.volume)" {
-                        try exclusively { try noteCreation(of: cluster) }
+                        let end = durableEnd(of: cluster)
+                        try exclusively { try noteCreation(of: cluster, end: end) }
                     } else if let volume = writer.incompleteVolume {
                         try repeatCreation(of: cluster, after: volume, &replaced[cluster.id])
                     } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
@@ -48,11 +49,11 @@ extension Supervisor {
     }
 
     /// Records in the metadata that the instance has filled the volume. The caller holds `commandLock`.
-    private func noteCreation(of cluster: ClusterRecord) throws {
+    private func noteCreation(of cluster: ClusterRecord, end: LSN) throws {
         // `setGlobalPart` may have replaced the volume since the record was read.
         guard try setup.metadata.cluster(cluster.id)?.volume == cluster.volume else { return }
         CrashPoint.pass("volume-filled")
-        try setup.metadata.setState(.available, cluster: cluster.id)
+        try setup.metadata.setState(.available, cluster: cluster.id, start: end)
         CrashPoint.pass("cluster-filled")
         try setup.saveRoles()
         for reader in try setup.metadata.instances(of: cluster.id) where reader.id != cluster.writer && reader.isRunning

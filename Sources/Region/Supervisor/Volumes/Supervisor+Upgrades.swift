@@ -55,7 +55,6 @@ extension Supervisor {
             try checkStandsAlone(self.cluster(id), toBe: "upgraded")
             var exchange = VolumeExchange(
                 cluster: cluster, volume: volume, origin: nil, id: request, moment: Date().microseconds)
-            exchange.start = end
             exchange.majorVersion = to
             exchange.upgrade = UpgradeRecord(id: request, from: from, to: to, volume: "\(volume.id)")
             return exchange
