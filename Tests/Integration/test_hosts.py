@@ -120,6 +120,23 @@ def test_an_engine_on_another_machine_is_monitored(machines):
     assert json.loads(events[0]["message"])["processList"][0]["id"] == far["pid"]
 
 
+@pytest.mark.long
+def test_the_readers_of_a_restore_are_spread_while_it_is_under_way(make_region):
+    region = Machines(make_region).region
+    region.command("backup", "create", "first")
+    rds, cluster = region.aws(), {"DBClusterIdentifier": "copy", "Engine": "aurora-postgresql"}
+    until("the API lists the snapshot", lambda: rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"])
+    rds.restore_db_cluster_from_snapshot(**cluster, SnapshotIdentifier="first")
+    for zone in "abc":
+        rds.create_db_instance(
+            **cluster, DBInstanceIdentifier=f"copy-{zone}", DBInstanceClass="db.t4g.medium", AvailabilityZone=f"us-east-1{zone}")
+
+    def zones():
+        found = [i for c in region.status()["clusters"] if c["id"] == "copy" and c["writer"] for i in instances(c)]
+        return len(found) == 3 and all(i["state"] == "available" for i in found) and [i["az"] for i in found]
+    assert until("all three are available", zones) == ["a", "b", "c"]
+
+
 def test_commits_go_on_without_a_host(machines, committer):
     region = machines.region
     far = next(i["id"] for i in instances(region.cluster()) if i["az"] == "c")

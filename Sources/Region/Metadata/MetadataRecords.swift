@@ -62,6 +62,8 @@ package struct ClusterRecord: Sendable {
     /// Its name in the API, if that is not `id`, as after a rename.
     package var apiName: String?
 
+    /// Whether its writer has yet to fill its volume from a backup.
+    var isRestoring: Bool { state == .creating && origin != nil }
     /// Whether its writer has yet to carry out an upgrade, or to return from one.
     var isUpgrading: Bool { state == .cloned && upgrade?.volume == "\(volume)" }
     /// The upgrade that its writer has yet to carry out.

@@ -66,13 +66,24 @@ extension RegionSetup {
         record.port = (first...first + taken.count).first { !taken.contains($0) }
     }
 
-    /// The zones that can run an instance of the cluster. A restore must run on this machine, because the backup may be
-    /// in a local directory, or in a bucket whose credentials only this machine has.
+    /// The zones that can run another instance of the cluster. A restore must run on this machine, because the backup
+    /// may be in a local directory, or in a bucket whose credentials only this machine has. Readers only wait for it.
     private func zones(for cluster: ClusterRecord) -> [String] {
-        let isRestored = cluster.state == .creating && cluster.origin != nil
+        let restores = cluster.isRestoring && cluster.writer == nil
         return RegionDefaults.zones.filter { zone in
-            host(ofZone: zone).map { $0.address != nil && !isRestored } ?? true
+            host(ofZone: zone).map { $0.address != nil && !restores } ?? true
         }
+    }
+
+    /// Moves the successor of a new cluster's deleted writer to this machine if it has to restore. It has never run.
+    func placeRestore(of id: String) throws {
+        guard let cluster = try metadata.cluster(id), cluster.isRestoring, try metadata.beforeExchange(cluster) == nil,
+            var writer = try metadata.instance(cluster.writer), host(ofZone: writer.zone) != nil,
+            let zone = Self.ownZone(hosts)
+        else { return }
+        writer.zone = zone
+        try place(&writer, in: cluster)
+        try metadata.save(writer)
     }
 
     /// The zone for a new instance: the first wanted one that is up, or else the one with the fewest of the cluster's

@@ -112,7 +112,9 @@ extension Supervisor {
         }
         try machine.removeInstance(id, (try? setup.instance(record))?.engine)
         CrashPoint.pass("instance-emptied")
+        let wasWriter = try setup.metadata.cluster(record.cluster)?.writer == id
         try setup.metadata.removeInstance(id)
+        if wasWriter { try setup.placeRestore(of: record.cluster) }
         CrashPoint.pass("instance-forgotten")
         // The name may be used again.
         draining.withLock { _ = $0.remove(id) }
