@@ -28,8 +28,7 @@ extension Supervisor {
                     try checkHasWriter(self.cluster(cluster))
                 }
                 let zones = request.zone.map { [$0] + (request.fallbackZones ?? []) } ?? []
-                let down = RegionDefaults.zones.filter(isDown(zone:))
-                try setup.completeNewInstance(&record, zones: zones, down: down)
+                try place(&record, in: zones)
                 try hosts[record.zone]?.checkIsUnused(instance: id)
                 if let cluster = try setup.metadata.cluster(cluster) {
                     backups.reopen(cluster.volume)
@@ -46,6 +45,15 @@ extension Supervisor {
         }
         // A retry of this command would find nothing changed.
         try retellingOnError(cluster) { try announce(record, after: known) }
+    }
+
+    /// - Parameter zones: the acceptable zones, best first; empty for any
+    private func place(_ record: inout InstanceRecord, in zones: [String]) throws {
+        let cluster = try cluster(record.cluster)
+        let lacking = hosts.filter { $0.value.report?.lacks(cluster.engine, cluster.majorVersion) == true }.keys
+        try setup.completeNewInstance(&record, zones: zones, down: RegionDefaults.zones.filter(isDown(zone:)) + lacking)
+        guard lacking.contains(record.zone) else { return }
+        throw RegionError.notInstalled(cluster.engine, cluster.majorVersion, inZone: record.zone)
     }
 
     /// - Parameter before: nil if the instance is new
