@@ -57,7 +57,11 @@ extension Supervisor {
 
     /// Skips a process that is not running, which will read its settings when it starts.
     private func tell(_ adoption: Adoption, to keeper: any RoleKeeper) {
-        guard let pid = keeper.pid else { return }
+        guard let pid = keeper.pid else {
+            // Another machine reports a start up to half a second late.
+            if keeper.machine != nil, adoption.instance != nil { tell(adoption, onceReady: keeper, as: nil) }
+            return
+        }
         // The request would fail or time out, and other commands would wait for that.
         let isHung = keeper.hasFailedDisk || adoption.instance == nil && isSilent(keeper)
         guard !isHung else { return tell(adoption, onceReady: keeper, as: pid) }
@@ -76,8 +80,10 @@ extension Supervisor {
 
     /// A process that has just started may have read stale settings and not accept commands yet. A single thread waits
     /// for it, however many commands it misses, because its machine may be down for days.
-    private func tell(_ adoption: Adoption, onceReady keeper: any RoleKeeper, as pid: Int32) {
-        let process = "\(keeper.role) \(pid)"
+    ///
+    /// - Parameter pid: nil for the next process that is reported
+    private func tell(_ adoption: Adoption, onceReady keeper: any RoleKeeper, as pid: Int32?) {
+        let process = "\(keeper.role) \(pid ?? 0)"
         let isAwaited = memory.withLock { memory in
             defer { memory.untold[process, default: [:]][adoption.subject] = adoption }
             return memory.untold[process] != nil
@@ -87,10 +93,13 @@ extension Supervisor {
             // Without a pause, a process that drops every connection would be called in a tight loop.
             usleep(100_000)
             waitUntil(every: .milliseconds(100)) {
-                isEnding || keeper.pid != pid || !keeper.hasFailedDisk && !isSilent(keeper) && keeper.client.isListening
+                guard !isEnding, keeper.pid == pid else { return true }
+                guard pid != nil else { return keeper.isEnding }
+                return !keeper.hasFailedDisk && !isSilent(keeper) && keeper.client.isListening
             }
             let missed = memory.withLock { $0.untold.removeValue(forKey: process) } ?? [:]
-            for adoption in missed.values where !isEnding && keeper.pid == pid { tellAgain(adoption, to: keeper) }
+            guard let running = keeper.pid, running == pid ?? running else { return }
+            for adoption in missed.values where !isEnding { tellAgain(adoption, to: keeper) }
         }
     }
 
