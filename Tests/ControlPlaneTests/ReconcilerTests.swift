@@ -421,6 +421,17 @@ import Testing
         #expect(cluster.status == .failingOver && cluster.failoverWish?.after == 1)
     }
 
+    @Test(.mustEnd) func `a failover to a named reader follows an automatic one that came first`() async throws {
+        try await make("c", ["i", "j", "k"])
+        try await settle("c")
+        _ = try await fixture.perform(
+            "FailoverDBCluster", ["DBClusterIdentifier": "c", "TargetDBInstanceIdentifier": "k"])
+        await plane.endFailover(from: "j", to: "i", in: "c")
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.failover?.isComplete == true }
+        let cluster = try #require(fixture.keeper.state.clusters["c"])
+        #expect(cluster.status == .failingOver && cluster.failoverWish?.after == 1)
+    }
+
     @Test(.mustEnd) func `the data plane knows a cluster's new name when the rename is complete`() async throws {
         try await make("c", ["i"])
         try await settle("c")

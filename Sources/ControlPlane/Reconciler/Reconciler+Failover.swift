@@ -73,8 +73,7 @@ extension DesiredState {
         }
         if failover.isComplete, record.failover?.isComplete == false {
             record.failover?.isComplete = true
-            // A request that was made during this failover asks for another.
-            if failover.number > record.failoverWish?.after ?? 0 { record.failoverWish = nil }
+            record.failoverWish = record.failoverWish?.remaining(after: failover)
             let success: EventKind = failover.from == failover.to ? .promotedAgain(name) : .failoverCompleted(to: name)
             // The data plane also ends a failover when its target is removed.
             let event: EventKind = found.instanceIDs.contains(failover.to) ? success : .failoverFailed
@@ -92,5 +91,14 @@ extension ClusterRecord {
         failover = FailoverNote(number: number, isComplete: true)
         failoverWish?.after = number
         if status == .failingOver, failoverWish == nil { status = .available }
+    }
+}
+
+extension ClusterRecord.FailoverRequest {
+    /// Nil if the failover has met the request. One that was made during it, or names a third instance, needs another.
+    fileprivate func remaining(after failover: ObservedCluster.Failover) -> Self? {
+        guard failover.number > after else { return self }
+        guard let target, target != failover.from, target != failover.to else { return nil }
+        return Self(target: target, after: failover.number, asked: .now)
     }
 }

@@ -66,10 +66,14 @@ extension Supervisor {
                 remedy: "repair its network, or choose another reader")
         }
         try failOver(cluster, to: target.id, reason: request.reason, isPlanned: true)
-        guard try !setup.metadata.clusters().contains(where: { $0.writer == writer }) else {
+        guard let successor = try self.cluster(id).writer, successor != writer else {
             throw RegionError("\(target.id) has just been stopped, paused or removed", remedy: "try again")
         }
-        return target.id
+        // An automatic failover may have come first, while a hung writer was asked for a checkpoint.
+        guard successor == request.instance ?? successor else {
+            throw RegionError("\(id) has just failed over to \(successor)", remedy: "try again when it is available")
+        }
+        return successor
     }
 
     /// A reader can serve from its cache and the writer's stream without the storage nodes, but could not take over.
