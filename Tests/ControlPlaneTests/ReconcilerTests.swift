@@ -369,10 +369,11 @@ import Testing
         try await fixture.reconcile(plane) { $0.endpoints["e"]?.status == .available }
     }
 
-    @Test(.mustEnd) func `a failover that does not start fails after a minute`() async throws {
+    @Test(.mustEnd, arguments: [false, true])
+    func `a failover that does not start fails after a minute`(isLeftDown: Bool) async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
-        await plane.refuseFailovers()
+        if isLeftDown { await plane.leaveDown("c") } else { await plane.refuseFailovers() }
         _ = try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"])
         try await fixture.reconcile(plane, for: .milliseconds(200))
         #expect(fixture.keeper.state.clusters["c"]?.status == .failingOver && events("0069").isEmpty)

@@ -12,15 +12,16 @@ extension Reconciler {
 
     /// Hands a failover that was asked for to the data plane, until that reports it.
     func failOver(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
-        guard let request = cluster.failoverWish, let found else { return }
+        guard let request = cluster.failoverWish else { return }
         // Once the new failover number is observed, `follow` does the rest.
-        guard (found.failover?.number ?? 0) <= request.after else { return }
+        guard (found?.failover?.number ?? 0) <= request.after else { return }
         let members = keeper.state.members(of: cluster.id)
         // The last instances need no successor.
         if members.allSatisfy({ $0.status == .deleting }) {
             return try await settle(cluster, .available) { $0.failoverWish = nil }
         }
         do {
+            guard let found else { throw ControlError("\(cluster.id) is not running", remedy: "see `borealis status`") }
             // The data plane knows the readers' health, but may not have heard of a deletion, reboot or new tier yet.
             for member in members where member.status == .available {
                 if let running = found.instance(member.planeID) { try await passOnTier(of: member, to: running) }
