@@ -61,6 +61,19 @@ import Testing
         #expect(try await plane.observe().clusters.flatMap(\.readers).map(\.isAvailable) == [false])
     }
 
+    @Test(.mustEnd) func `a reader that is replaced between two passes is adopted anew`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        let old = try #require(fixture.keeper.state.instances["j"])
+        try await plane.removeInstance("j")
+        await plane.addReader("j", to: "c")
+        try await plane.setPromotionTier(15, of: "j")
+        try await fixture.reconcile(plane) { $0.instances["j"]?.resourceID != old.resourceID }
+        try await settle("c")
+        #expect(fixture.keeper.state.instances["j"]?.promotionTier == 15)
+        #expect(await plane.promotionTier(of: "j") == 15)
+    }
+
     @Test(.mustEnd) func `a proxy whose target is swapped between two passes is restarted`() async throws {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
         for cluster in ["c", "d"] {

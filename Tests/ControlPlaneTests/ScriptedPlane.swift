@@ -14,6 +14,7 @@ actor ScriptedPlane: DataPlane {
     /// How many clusters of each name have been removed.
     private var removals: [String: Int] = [:]
     private var instances: [InstanceSpec] = []
+    private var instanceRemovals: [String: Int] = [:]
     private var failovers: [String: ObservedCluster.Failover] = [:]
     private var isQuorumLost = false
     private var refusesLooks = false
@@ -180,6 +181,7 @@ actor ScriptedPlane: DataPlane {
                 instance.phase = !spec.isRunning ? .stopped : isPaused ? .paused : .running
                 instance.promotionTier = spec.promotionTier
                 instance.host = "127.0.0.4"
+                instance.incarnation = "\(instanceRemovals[spec.id] ?? 0)"
                 return instance
             }
             let writer = seen.isEmpty ? nil : seen.removeFirst()
@@ -338,6 +340,7 @@ actor ScriptedPlane: DataPlane {
             awaitedActivity.insert(id)
         } else {
             instances.removeAll { $0.id == id }
+            instanceRemovals[id, default: 0] += 1
         }
     }
     func configureInstance(_ id: String, settings: [String: String], replacing names: Set<String>?) async throws {

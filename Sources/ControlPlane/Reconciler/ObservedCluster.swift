@@ -45,6 +45,8 @@ package struct ObservedCluster: Sendable {
         package var hasOwnAccount: Bool?
         /// Whether its engine refuses clients without TLS.
         package var demandsTLS = false
+        /// Like its cluster's.
+        package var incarnation: String?
 
         package init(id: String, generation: Int, isAvailable: Bool, url: String, reason: String?) {
             self.id = id

@@ -77,6 +77,7 @@ extension DesiredState {
         guard let known = instance(inPlane: found.id) else { return }
         instances[known.id]?.host = found.host.isEmpty ? nil : found.host
         instances[known.id]?.port = found.port
+        instances[known.id]?.incarnation = found.incarnation
         if let zone = account.zone(found.zone) { instances[known.id]?.zone = zone }
         instances[known.id]?.isZoneDown = downZones.contains(found.zone) ? true : nil
         notePause(of: known, found, account)
@@ -123,6 +124,11 @@ extension DesiredState {
         of found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
     ) {
         guard cluster.status != .creating else { return }
+        for member in members(of: cluster.id) where member.mustExist && member.isGone(from: found) {
+            instances[member.id] = nil
+            tellEndpoints(of: member.id)
+            note(.instanceDeleted, instance: member, account: account)
+        }
         let known = members(of: cluster.id)
         // One that holds up a deletion is only listed: its cluster may be a newer one of the same name.
         let added = [.available, .stopping, .deleting].contains(cluster.status) ? found.instanceIDs : []
@@ -132,12 +138,14 @@ extension DesiredState {
             if cluster.status == .stopping { instances[id]?.status = .stopping }
             tellEndpoints(of: id)
         }
+    }
+}
+
+extension InstanceRecord {
+    /// Whether it was removed outside the API. Another may have taken its name between two observations.
+    fileprivate func isGone(from found: ObservedCluster) -> Bool {
+        if let incarnation, let current = found.instance(planeID)?.incarnation { return current != incarnation }
         // The step of an instance that is being deleted removes its record.
-        let expected = known.filter { $0.mustExist && $0.status != .deleting }
-        for member in expected where !found.instanceIDs.contains(member.planeID) {
-            instances[member.id] = nil
-            tellEndpoints(of: member.id)
-            note(.instanceDeleted, instance: member, account: account)
-        }
+        return status != .deleting && !found.instanceIDs.contains(planeID)
     }
 }

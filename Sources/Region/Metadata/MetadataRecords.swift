@@ -153,6 +153,8 @@ package struct InstanceRecord: Sendable, Equatable {
     package var isLeaving = false
     /// Its name in the API, if that is not `id`. Only `setAPIName` stores it.
     package var apiName: String?
+    /// Tells it from an earlier instance of the same name. The store chooses it when the record is first saved.
+    var incarnation: String?
 
     /// Whether this is a valid instance name. It also names the instance's directory, process and certificate, and AWS
     /// clients look it up in lower case.

@@ -16,7 +16,8 @@ extension MetadataStore {
                     settings: try Self.document(row["settings"] as String), host: row["host"], port: row["port"],
                     zone: row["zone"],
                     tier: row["tier"], memoryBytes: row["memoryBytes"], instanceClass: row["class"],
-                    number: row["number"], isLeaving: row["isLeaving"], apiName: row["apiName"] as String?)
+                    number: row["number"], isLeaving: row["isLeaving"], apiName: row["apiName"] as String?,
+                    incarnation: row["incarnation"] as String?)
             }
         }
     }
@@ -35,8 +36,8 @@ extension MetadataStore {
             sql: """
                 INSERT INTO instance (
                     id, cluster, isRunning, generation, settings, host, port, zone, tier, memoryBytes, class, number,
-                    isLeaving)
-                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+                    isLeaving, incarnation)
+                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, hex(randomblob(8)))
                 ON CONFLICT (id) DO UPDATE SET isRunning = excluded.isRunning, generation = excluded.generation,
                     settings = excluded.settings, host = excluded.host, port = excluded.port, zone = excluded.zone,
                     tier = excluded.tier, memoryBytes = excluded.memoryBytes, class = excluded.class,

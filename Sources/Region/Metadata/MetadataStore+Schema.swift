@@ -116,5 +116,6 @@ extension MetadataStore {
         UPDATE volume SET hasUnsignedBackups = 1;
         """,
         "fallbacks": "ALTER TABLE volume ADD COLUMN fallbackOf TEXT REFERENCES cluster (id) ON DELETE SET NULL",
+        "incarnations of instances": "ALTER TABLE instance ADD COLUMN incarnation TEXT NOT NULL DEFAULT ''",
     ]
 }

@@ -227,7 +227,8 @@ extension Supervisor {
             machine: record.flatMap { setup.host(ofZone: $0.zone)?.address?.host },
             class: record.flatMap { $0.instanceClass.isEmpty ? nil : $0.instanceClass },
             endedByItself: status?.endedByItself == true ? true : nil, isCacheEncrypted: status?.isCacheEncrypted,
-            hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS)
+            hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS,
+            incarnation: record?.incarnation)
     }
 
     private func reason(_ writer: InstanceStatus?, _ record: ClusterRecord) -> String? {

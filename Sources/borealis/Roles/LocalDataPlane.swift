@@ -133,6 +133,7 @@ struct LocalDataPlane: DataPlane {
         observed.isCacheEncrypted = instance.isCacheEncrypted
         observed.hasOwnAccount = instance.hasOwnAccount
         observed.demandsTLS = instance.demandsTLS ?? false
+        observed.incarnation = instance.incarnation
         return observed
     }
 

@@ -211,6 +211,8 @@ package struct InstanceRecord: StateRecord {
     package var isPaused: Bool?
     /// Whether its zone was down when last observed; nil means false. Its status does not change meanwhile.
     package var isZoneDown: Bool?
+    /// As last observed: see `ObservedCluster.Instance`.
+    package var incarnation: String?
     /// When its deletion was asked for.
     package var deleted: Timestamp?
 }
