@@ -25,6 +25,8 @@ actor ScriptedPlane: DataPlane {
     private var leftDown: [String] = []
     private var isLocked = false
     private var sessions: [ActiveSession] = []
+    private var rows: [[String]]?
+    private(set) var queries = 0
     /// The instances whose removal has waited for their activity, which is never delivered.
     private(set) var awaitedActivity: Set<String> = []
     /// The custom endpoints it was given, by name.
@@ -333,6 +335,13 @@ actor ScriptedPlane: DataPlane {
     func have(_ active: [ActiveSession]) { sessions = active }
     func inspect(_ instance: String, _ question: InstanceQuestion) -> InstanceFacts {
         InstanceFacts(sessions)
+    }
+    /// - Parameter rows: the answer to every query; nil for an error
+    func answerQueries(with rows: [[String]]?) { self.rows = rows }
+    func query(_ instance: String, _ statements: [String]) async throws -> [[String]] {
+        queries += 1
+        guard let rows else { throw Refusal() }
+        return rows
     }
     func retireInstance(_ id: String) async throws {}
     func removeInstance(_ id: String, awaitsActivity: Bool = false) async throws {

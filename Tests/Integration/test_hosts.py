@@ -125,16 +125,34 @@ def test_the_readers_of_a_restore_are_spread_while_it_is_under_way(make_region):
     region = Machines(make_region).region
     region.command("backup", "create", "first")
     rds, cluster = region.aws(), {"DBClusterIdentifier": "copy", "Engine": "aurora-postgresql"}
-    until("the API lists the snapshot", lambda: rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"])
+    until("the API lists the snapshot",
+          lambda: rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"])
     rds.restore_db_cluster_from_snapshot(**cluster, SnapshotIdentifier="first")
     for zone in "abc":
         rds.create_db_instance(
-            **cluster, DBInstanceIdentifier=f"copy-{zone}", DBInstanceClass="db.t4g.medium", AvailabilityZone=f"us-east-1{zone}")
+            **cluster, DBInstanceIdentifier=f"copy-{zone}", DBInstanceClass="db.t4g.medium",
+            AvailabilityZone=f"us-east-1{zone}")
 
     def zones():
         found = [i for c in region.status()["clusters"] if c["id"] == "copy" and c["writer"] for i in instances(c)]
         return len(found) == 3 and all(i["state"] == "available" for i in found) and [i["az"] for i in found]
     assert until("all three are available", zones) == ["a", "b", "c"]
+
+
+@pytest.mark.long
+def test_a_lost_master_password_can_be_reset_on_a_host(make_region):
+    region = Machines(make_region, "--readers", 1).region
+    wait_all(region, 2)
+    region.command("failover")
+    assert region.cluster()["writer"]["az"] == "b"
+    with region.connect() as connection:
+        connection.execute("ALTER ROLE CURRENT_USER PASSWORD 'forgotten'")
+    rds, name = region.aws(), {"DBClusterIdentifier": "demo"}
+    until("the API has followed the failover",
+          lambda: rds.describe_db_clusters(**name)["DBClusters"][0]["Status"] == "available")
+    rds.modify_db_cluster(**name, MasterUserPassword="remembered", ApplyImmediately=True)
+    until("the region has the new password", lambda: ":remembered@" in region.cluster()["writer"]["url"])
+    psycopg.connect(region.cluster()["writer"]["url"]).close()
 
 
 def test_commits_go_on_without_a_host(machines, committer):

@@ -4,8 +4,8 @@ internal import Engines
 
 extension EngineSession {
     /// The metrics that only the engine knows.
-    func readings(of instance: String) throws -> [MetricReading] {
-        let row = try run("SELECT \(metrics.map { "(\($0.query))" }.joined(separator: ", "));").first ?? []
+    func readings(of instance: String) async throws -> [MetricReading] {
+        let row = try await run("SELECT \(metrics.map { "(\($0.query))" }.joined(separator: ", "));").first ?? []
         return zip(metrics, row).compactMap { metric, value in
             Double(value).map { MetricReading(.instance(instance), metric.name, metric.unit, $0) }
         }

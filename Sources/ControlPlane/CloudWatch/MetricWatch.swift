@@ -87,7 +87,7 @@ actor MetricWatch {
         for cluster in observed {
             guard let offer = offers.offer(cluster.engine, cluster.majorVersion) else { continue }
             for instance in cluster.instances where instance.isAvailable {
-                sessions.append((instance.id, EngineSession(instance, offer: offer)))
+                sessions.append((instance.id, EngineSession(instance, offer: offer, plane: plane)))
             }
         }
         return await withTaskGroup(of: [MetricReading].self) { group in
@@ -96,7 +96,7 @@ actor MetricWatch {
                 if index >= Self.questionsMax, let readings = await group.next() { found += readings }
                 group.addTask {
                     // An engine that does not respond yields no sample.
-                    (try? await Blocking.run { try entry.session.readings(of: entry.id) }) ?? []
+                    (try? await entry.session.readings(of: entry.id)) ?? []
                 }
             }
             for await readings in group { found += readings }

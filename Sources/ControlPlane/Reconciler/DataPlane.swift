@@ -93,6 +93,8 @@ package protocol DataPlane: KeyPlane {
     func activity(of instance: String, without done: [String]) async throws -> [ActivityBatch]
     /// Throws if the instance has no process, or if the process does not respond within a few seconds.
     func inspect(_ instance: String, _ question: InstanceQuestion) async throws -> InstanceFacts
+    /// Runs statements in a PostgreSQL instance as its master user, without a password. Returns the last one's rows.
+    func query(_ instance: String, _ statements: [String]) async throws -> [[String]]
     /// Stops endpoints from routing new connections to a reader that is about to be removed.
     func retireInstance(_ id: String) async throws
     /// Stops an instance and removes it. Repeat the call until the instance is gone.

@@ -13,8 +13,6 @@ package struct ObservedCluster: Sendable {
         package var isAvailable: Bool
         /// The connection URL for the instance's own address. Includes the master password.
         package var url: String
-        /// For PostgreSQL on this machine: the directory of the socket that admits the master user without a password.
-        package var socketDirectory: String?
         /// The certificate of the CA that issues the engine's.
         package var authorityFile = ""
         package var reason: String?

@@ -214,7 +214,7 @@ extension Reconciler {
 
     func session(_ cluster: ClusterRecord, _ found: ObservedCluster.Instance) -> EngineSession? {
         guard found.isAvailable, let offer = offers.offer(for: cluster) else { return nil }
-        return EngineSession(found, offer: offer)
+        return EngineSession(found, offer: offer, plane: plane)
     }
 }
 

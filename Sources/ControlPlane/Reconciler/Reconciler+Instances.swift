@@ -131,7 +131,7 @@ extension Reconciler {
         drainChecks[instance.id] = .now
         try await plane.retireInstance(instance.planeID)
         // A reader that does not respond counts as drained.
-        return try await Blocking.run { ((try? session.runningStatements()) ?? 0) == 0 }
+        return ((try? await session.runningStatements()) ?? 0) == 0
     }
 
     private func handOver(
@@ -175,7 +175,7 @@ extension Reconciler {
         }
         try await learnCatalog(cluster, session)
         if let name = cluster.databaseName, !cluster.isDatabaseMade, running.role == .writer {
-            try await Blocking.run { try session.ensureDatabase(name) }
+            try await session.ensureDatabase(name)
             crash.pass("database-made")
             try await keeper.update { state in
                 // The cluster may have been renamed meanwhile, and another may have taken its name.
@@ -294,7 +294,7 @@ extension Reconciler {
         else { return }
         // After a failure, retry when the control plane next starts, not twenty times a second.
         catalogsFailed.insert(offer.family)
-        let catalog = try await Blocking.run { try session.parameterCatalog(of: offer) }
+        let catalog = try await session.parameterCatalog()
         try await keeper.update { $0.catalogs[offer.family] = catalog }
         catalogsFailed.remove(offer.family)
     }

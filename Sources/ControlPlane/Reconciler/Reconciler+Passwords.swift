@@ -60,11 +60,8 @@ extension Reconciler {
     func givePassword(of cluster: ClusterRecord, to writer: InstanceRecord, _ session: EngineSession) async throws {
         guard let sealed = cluster.password else { return }
         let password = try secrets.open(sealed, context: cluster.resourceID)
-        let user = cluster.masterUsername
         do {
-            try await Blocking.run {
-                if !session.accepts(password: password) { try session.setPassword(password, of: user) }
-            }
+            try await session.setPassword(password, of: cluster.masterUsername)
         } catch let refusal where EngineSession.isRefusal(refusal) {
             // The password was changed in SQL, or a promoted secondary never replayed the last change.
             do { try await plane.resetPassword(password, ofInstance: writer.planeID) } catch { throw refusal }

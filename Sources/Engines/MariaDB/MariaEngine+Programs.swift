@@ -17,6 +17,11 @@ extension MariaEngine {
             .first { access($0, X_OK) == 0 }
     }
 
+    /// The client program for a server, and its option that verifies the server's certificate and address.
+    package static func client(binaries: String) -> (path: String, verification: String) {
+        (program("mariadb", in: binaries) ?? "/usr/bin/mariadb", "--ssl-verify-server-cert")
+    }
+
     /// Finds the directory of MariaDB's or MySQL's server: `requested`, else $BOREALIS_MARIADB_BIN, else Debian's.
     ///
     /// Throws an error that says what to install.

@@ -50,8 +50,8 @@ package struct PostgresEngine: EngineAdapter {
     package var socketDirectory: String { Self.socketDirectory(in: settings.directory) }
 
     /// Where an engine with this local directory lets the region's own account in without a password.
-    package static func socketDirectory(in directory: String) -> String { "\(directory)/run" }
-    package static func socket(in directory: String, port: Int) -> String { "\(directory)/.s.PGSQL.\(port)" }
+    private static func socketDirectory(in directory: String) -> String { "\(directory)/run" }
+    private static func socket(in directory: String, port: Int) -> String { "\(directory)/.s.PGSQL.\(port)" }
 
     /// How much longer an engine's directory could be, in bytes; negative if it is too long. PostgreSQL's socket has
     /// the longest path of an instance's sockets.
@@ -140,6 +140,21 @@ package struct PostgresEngine: EngineAdapter {
     /// Recreates the database `postgres` if a user has dropped it. The link cannot stay in `template1` instead, because
     /// that would block CREATE DATABASE.
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
+        try link(timeoutMilliseconds: timeoutMilliseconds)
+    }
+
+    /// How long a statement of `query` may take.
+    package static let querySeconds = 8
+
+    /// Runs statements in a session of their own, and returns the last one's rows, with NULL as empty text. One that
+    /// waits for a client's lock fails, and leaves nothing behind in the engine.
+    package func query(_ statements: [String]) throws -> [[String]] {
+        let link = try link(timeoutMilliseconds: (Self.querySeconds + 1) * 1000)
+        try link.query("SET lock_timeout = '2s'; SET statement_timeout = '\(Self.querySeconds)s'")
+        return try statements.map(link.rows).last?.map { row in row.map { $0 ?? "" } } ?? []
+    }
+
+    private func link(timeoutMilliseconds: Int) throws -> PostgresLink {
         func open(_ database: String) throws -> PostgresLink {
             try PostgresLink(
                 socket: socket, user: settings.superuser, database: database, majorVersion: settings.majorVersion,

@@ -346,7 +346,7 @@ package final class PostgresLink: EngineLink {
 extension PostgresEngine {
     /// Settings for the region's own sessions, which a user's login trigger must not refuse or record. Older versions
     /// reject them.
-    package static func exemptions(majorVersion: Int?) -> [(String, String)] {
+    static func exemptions(majorVersion: Int?) -> [(String, String)] {
         majorVersion ?? 0 >= 17 ? [("event_triggers", "off"), ("transaction_timeout", "0")] : []
     }
 }

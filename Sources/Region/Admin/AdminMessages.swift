@@ -60,6 +60,8 @@ package struct AdminRequest: Codable, Sendable {
         case settle
         /// A process: sets the master `password` in a MariaDB writer (`instance`).
         case resetPassword
+        /// Runs `statements` in a PostgreSQL `instance` as its master user, and returns the last one's `rows`.
+        case query
         /// A process: returns in `users` the number of clients of `instance`, excluding the region's own.
         case users
         /// Returns the client activity of `instance` in `activity`, excluding the batches in `done`.
@@ -88,6 +90,7 @@ package struct AdminRequest: Codable, Sendable {
     /// Names of the activity batches that have already been stored elsewhere.
     package var done: [String]?
     package var question: InstanceQuestion?
+    package var statements: [String]?
     package var keys: KeyCommand?
     package var order: AgentCommand?
     /// To a host: the sender's term. Without it, only `claim` is accepted.
@@ -149,6 +152,7 @@ package struct AdminReply: Codable, Sendable {
     package var backtrack: BacktrackReport?
     package var activity: [ActivityBatch]?
     package var facts: InstanceFacts?
+    package var rows: [[String]]?
     package var report: HostReport?
     /// If the sender has been superseded, the term of the current supervisor.
     package var term: Term?

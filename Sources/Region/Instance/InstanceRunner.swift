@@ -124,10 +124,12 @@ package final class InstanceRunner: Sendable {
         state.withLock { ($0.reason, $0.backoff) = (reason, backoff) }
     }
 
-    /// For MariaDB. PostgreSQL's socket needs no password, so the control plane resets that one itself.
+    /// For MariaDB. A `query` of PostgreSQL needs no password, so the control plane resets that one itself.
     func resetPassword(to password: String) throws {
         try MariaEngine(engine.settings).resetPassword(to: password, timeoutMilliseconds: Self.linkMilliseconds)
     }
+
+    func query(_ statements: [String]) throws -> [[String]] { try PostgresEngine(engine.settings).query(statements) }
 
     /// Sends SIGKILL to the engine's main process. The others are killed as soon as its exit is noticed.
     package func crashEngine() throws -> Int32 {

@@ -215,6 +215,7 @@ package final class RoleProcess: Sendable {
         case .resetPassword:
             guard let password = request.password else { throw Self.unclear }
             try instance(of: request).resetPassword(to: password)
+        case .query: reply.rows = try instance(of: request).query(request.statements ?? [])
         case .users: reply.users = try instance(of: request).countUsers()
         case .activity: reply.activity = try instance(of: request).activity.take(without: request.done ?? [])
         case .inspect:

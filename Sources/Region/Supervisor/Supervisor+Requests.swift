@@ -49,6 +49,9 @@ extension Supervisor {
         case .activity: reply.activity = try fetchActivity(request)
         case .inspect:
             reply.facts = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 5).facts
+        case .query:
+            let seconds = PostgresEngine.querySeconds + 2
+            reply.rows = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: seconds).rows
         case .endpoints:
             if let report = request.endpoints { take(report) }
             reply.topology = try handOutTopology()

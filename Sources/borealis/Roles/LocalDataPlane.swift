@@ -107,9 +107,6 @@ struct LocalDataPlane: DataPlane {
         var observed = ObservedCluster.Instance(
             id: instance.id, generation: instance.generation ?? 0, isAvailable: instance.state == .available,
             url: instance.url, reason: instance.reason)
-        if instance.machine == nil {
-            observed.socketDirectory = PostgresEngine.socketDirectory(in: directory.engine(instance.id))
-        }
         observed.authorityFile = directory.authorityFile
         observed.role = role
         observed.host = instance.host ?? ""
@@ -311,6 +308,12 @@ struct LocalDataPlane: DataPlane {
             request.question = question
             return try client.send(request, timeoutSeconds: Self.timeoutSeconds).required(\.facts, "facts")
         }
+    }
+
+    func query(_ instance: String, _ statements: [String]) async throws -> [[String]] {
+        var request = AdminRequest(.query, instance: instance)
+        request.statements = statements
+        return try await send(request).required(\.rows, "rows")
     }
 
     func retireInstance(_ id: String) async throws { try await perform(.retireInstance(instance: id)) }
