@@ -74,6 +74,15 @@ import Testing
         #expect(await plane.promotionTier(of: "j") == 15)
     }
 
+    @Test(.mustEnd) func `a deleted reader's statements outlast an unanswered check`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "j"])
+        await plane.answerQueries(with: nil, [["1"]], nil, [["0"]])
+        try await fixture.reconcile(plane) { $0.instances["j"] == nil }
+        #expect(await plane.answers.isEmpty)
+    }
+
     @Test(.mustEnd) func `a proxy whose target is swapped between two passes is restarted`() async throws {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
         for cluster in ["c", "d"] {

@@ -25,8 +25,8 @@ actor ScriptedPlane: DataPlane {
     private var leftDown: [String] = []
     private var isLocked = false
     private var sessions: [ActiveSession] = []
-    private var rows: [[String]]?
-    private(set) var queries = 0
+    /// The rows for the next queries about running statements; nil for an error.
+    private(set) var answers: [[[String]]?] = []
     /// The instances whose removal has waited for their activity, which is never delivered.
     private(set) var awaitedActivity: Set<String> = []
     /// The custom endpoints it was given, by name.
@@ -336,11 +336,11 @@ actor ScriptedPlane: DataPlane {
     func inspect(_ instance: String, _ question: InstanceQuestion) -> InstanceFacts {
         InstanceFacts(sessions)
     }
-    /// - Parameter rows: the answer to every query; nil for an error
-    func answerQueries(with rows: [[String]]?) { self.rows = rows }
+    func answerQueries(with answers: [[String]]?...) { self.answers = answers }
     func query(_ instance: String, _ statements: [String]) async throws -> [[String]] {
-        queries += 1
-        guard let rows else { throw Refusal() }
+        // The catalog is never known.
+        guard statements.joined().contains("pg_stat_activity"), let rows = answers.isEmpty ? [] : answers.removeFirst()
+        else { throw Refusal() }
         return rows
     }
     func retireInstance(_ id: String) async throws {}

@@ -11,6 +11,8 @@ extension Reconciler {
     /// The grace period for statements running on a PostgreSQL reader after its deletion is requested, as at AWS.
     private static let graceSecondsMax: Int64 = 180
     private static let graceInterval: Duration = .milliseconds(500)
+    /// A reader that may have statements running counts as drained once it has not responded for this long.
+    private static let drainSilenceMax: Duration = .seconds(20)
 
     func step(instance id: String, _ observed: Observation) async throws {
         let state = keeper.state
@@ -105,7 +107,7 @@ extension Reconciler {
         guard try await isQuiet(instance, cluster, found) else { return }
         try await plane.removeInstance(instance.planeID, awaitsActivity: awaitsActivity(of: instance, in: cluster))
         crash.pass("instance-removed")
-        drainChecks[instance.id] = nil
+        drains[instance.id] = nil
         guard found?.instanceIDs.contains(instance.planeID) != true else { return }
         try await forget(instance)
     }
@@ -124,14 +126,17 @@ extension Reconciler {
         _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
     ) async throws -> Bool {
         guard cluster.engine == .postgres, let running = found?.instance(instance.planeID), running.role == .reader,
-            let asked = instance.deleted, Timestamp.now.seconds - asked.seconds < Self.graceSecondsMax,
-            let session = session(cluster, running)
+            let asked = instance.deleted, Timestamp.now.seconds - asked.seconds < Self.graceSecondsMax
         else { return true }
-        if let last = drainChecks[instance.id], last.duration(to: .now) < Self.graceInterval { return false }
-        drainChecks[instance.id] = .now
+        if let last = drains[instance.id]?.checked, last.duration(to: .now) < Self.graceInterval { return false }
+        let busy = drains[instance.id]?.busy ?? (running.isAvailable ? .now : nil)
+        drains[instance.id] = (checked: .now, busy: busy)
         try await plane.retireInstance(instance.planeID)
-        // A reader that does not respond counts as drained.
-        return ((try? await session.runningStatements()) ?? 0) == 0
+        guard let count = try? await session(cluster, running)?.runningStatements() else {
+            return busy.map { $0.duration(to: .now) > Self.drainSilenceMax } ?? true
+        }
+        drains[instance.id]?.busy = count > 0 ? .now : nil
+        return count == 0
     }
 
     private func handOver(

@@ -42,8 +42,9 @@ package actor Reconciler {
     var toldLogins: [String: TokenLogins?] = [:]
     /// The clusters that an event has reported as left down. That changes only when the region restarts.
     var toldLeftDown: Set<String> = []
-    /// When each reader being deleted was last checked for running statements, by name.
-    var drainChecks: [String: ContinuousClock.Instant] = [:]
+    /// When each reader being deleted was last checked for running statements, and when it may last have had any, by
+    /// name.
+    var drains: [String: (checked: ContinuousClock.Instant, busy: ContinuousClock.Instant?)] = [:]
 
     package init(
         keeper: StateKeeper, plane: any DataPlane, offers: [EngineOffer], secrets: SecretBox, account: Account,

@@ -58,7 +58,9 @@ extension Supervisor {
             }
         case .setTier(let id, let tier): try configure(id) { $0.tier = tier }
         case .setInstanceAPIName(let id, let name): try record { try $0.setAPIName(name, instance: id) }
-        case .retireInstance(let id): exclusively { draining.withLock { _ = $0.insert(id) } }
+        case .retireInstance(let id):
+            // Nothing would take the name of a removed instance out again.
+            try exclusively { if try setup.metadata.instance(id) != nil { draining.withLock { _ = $0.insert(id) } } }
         case .removeInstance(let id, let awaitsActivity):
             try removeInstance(id, awaitsActivity: awaitsActivity == true, emit: emit)
 
