@@ -95,6 +95,7 @@ import Testing
         _ = try await goBack(60)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
         #expect(fixture.keeper.state.backtracks.values.map(\.status) == [.failed])
+        #expect(fixture.keeper.state.events.values.contains { $0.message.hasSuffix("not backtracked: it is not kept") })
         // A pending snapshot must capture the state before the backtrack.
         _ = try await perform("CreateDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "before"])
         #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")

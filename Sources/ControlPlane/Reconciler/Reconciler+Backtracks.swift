@@ -14,7 +14,7 @@ extension Reconciler {
         guard found?.isInService == true else { return }
         // Look again, because the pass may have observed the cluster before it was rewound.
         guard try await plane.observe()[cluster.planeID]?.isInService == true else { return }
-        try await end(backtrack, of: cluster, .completed)
+        try await end(backtrack, of: cluster, refusal: nil)
     }
 
     private func goBackAside(_ cluster: ClusterRecord, _ backtrack: BacktrackRecord) {
@@ -26,7 +26,7 @@ extension Reconciler {
                     self.crash.pass("backtracked")
                     try await self.keeper.update { $0.backtracks[backtrack.id]?.from = .now }
                 } catch let refusal as PlaneRefusal {
-                    try await self.end(backtrack, of: cluster, .failed)
+                    try await self.end(backtrack, of: cluster, refusal: refusal)
                     throw refusal
                 }
             }
@@ -35,10 +35,11 @@ extension Reconciler {
     }
 
     private func end(
-        _ backtrack: BacktrackRecord, of cluster: ClusterRecord, _ status: BacktrackRecord.Status
+        _ backtrack: BacktrackRecord, of cluster: ClusterRecord, refusal: PlaneRefusal?
     ) async throws {
         try await keeper.update { state in
-            state.backtracks[backtrack.id]?.status = status
+            state.backtracks[backtrack.id]?.status = refusal == nil ? .completed : .failed
+            if let refusal { state.note(.backtrackFailed("\(refusal)"), cluster: cluster, account: account) }
             if state.clusters[cluster.id]?.status == .backtracking { state.clusters[cluster.id]?.status = .available }
         }
     }

@@ -34,6 +34,9 @@ extension RDSService {
             }
             guard record.backtrackWindow != nil else { throw refuse("backtrack is not enabled for it") }
             try checkAvailable(record)
+            guard state.globalCluster(listing: record, in: account.region)?.members.count ?? 1 == 1 else {
+                throw refuse("other regions share its global cluster")
+            }
             // A snapshot or copy in progress would get the data from after the backtrack.
             guard !state.isInUse(record) else { throw refuse("a snapshot, clone or restore of it is in progress") }
             guard state.hasSettledMembers(record) else {

@@ -38,6 +38,11 @@ struct EventKind: Sendable {
         EventKind("0174", "maintenance", "Database cluster is in a state that cannot be upgraded: \(reason)")
     }
 
+    /// AWS has no dedicated event for this.
+    static func backtrackFailed(_ reason: String) -> EventKind {
+        EventKind("0354", "failure", "The DB cluster was not backtracked: \(reason)")
+    }
+
     static let backtrackShort = EventKind(
         "0131", "backtrack",
         "The actual Backtrack window is smaller than the target Backtrack window you specified. Consider reducing the number "
