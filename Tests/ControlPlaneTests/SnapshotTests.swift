@@ -128,6 +128,8 @@ import Testing
         await plane.markSnapshot("other", isForeign: true)
         try await fixture.reconcile(plane) { $0.snapshots["other"]?.status == .available }
         #expect(await refusal("DeleteDBClusterSnapshot", name) == "InvalidDBClusterSnapshotStateFault")
+        let copy: AWSValue = ["SourceDBClusterSnapshotIdentifier": "other", "TargetDBClusterSnapshotIdentifier": "t"]
+        #expect(await refusal("CopyDBClusterSnapshot", copy) == "InvalidDBClusterSnapshotStateFault")
         // The region is given a key ring that opens it.
         await plane.markSnapshot("other", isForeign: false)
         try await fixture.reconcile(plane) { $0.snapshots["other"]?.isForeign == nil }

@@ -28,7 +28,8 @@ extension Reconciler {
                 continue
             }
             let made = found.snapshots.first { $0.name == snapshot.planeID }
-            await attempt("snapshot", snapshot.id) { try await self.step(snapshot, made) }
+            let cluster = snapshot.status == .creating ? keeper.state.cluster(inPlane: snapshot.cluster.planeID) : nil
+            await attempt("snapshot", snapshot.id, creatingIn: cluster?.id) { try await self.step(snapshot, made) }
         }
         for backup in keeper.state.retainedBackups.values.sorted(by: { $0.id < $1.id }) where backup.isDeleted == true {
             await attempt("retained backup", backup.id) { try await self.remove(backup) }

@@ -82,6 +82,16 @@ extension RDSService {
                 "InvalidDBClusterSnapshotStateFault",
                 "The snapshot \(snapshot.id) is not in available state: it is \(snapshot.status.rawValue).")
         }
+        try checkIsOurs(snapshot)
+    }
+
+    private func checkIsOurs(_ snapshot: SnapshotRecord) throws(AWSError) {
+        guard snapshot.isForeign != true else {
+            throw fault(
+                "InvalidDBClusterSnapshotStateFault",
+                "This region's key ring cannot open the snapshot \(snapshot.id). "
+                    + "Use or delete it in the region that created it.")
+        }
     }
 
     private func add(_ snapshot: SnapshotRecord, to state: inout DesiredState) throws(AWSError) {
@@ -106,12 +116,7 @@ extension RDSService {
             guard !record.isAutomated else {
                 throw fault("InvalidDBClusterSnapshotStateFault", "Only manual snapshots may be deleted.")
             }
-            guard record.isForeign != true else {
-                throw fault(
-                    "InvalidDBClusterSnapshotStateFault",
-                    "This region's key ring cannot open the snapshot \(record.id). "
-                        + "Delete it in the region that created it.")
-            }
+            try checkIsOurs(record)
             guard record.status != .deleting, !state.isInUse(record) else {
                 throw fault(
                     "InvalidDBClusterSnapshotStateFault",
