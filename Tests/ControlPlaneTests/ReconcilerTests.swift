@@ -187,6 +187,16 @@ import Testing
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
     }
 
+    @Test(.mustEnd) func `an instance whose engine is no longer installed is not rebooted`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        try await fixture.keeper.update { $0.clusters["c"]?.engineVersion = "9.6" }
+        let refusal = await #expect(throws: AWSError.self) {
+            try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "i"])
+        }
+        #expect(refusal?.code == "InvalidDBClusterStateFault")
+    }
+
     @Test(.mustEnd) func `deleting a forgotten instance again spares another cluster's of that name`() async throws {
         try await make("old", ["i"])
         try await settle("old")

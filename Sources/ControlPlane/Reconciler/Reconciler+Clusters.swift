@@ -78,7 +78,7 @@ extension Reconciler {
         case .starting where members.allSatisfy(hasStarted):
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
         case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now.forExpiry } == true:
-            try await startByItself(cluster)
+            if offers.offer(for: cluster) != nil { try await startByItself(cluster) }
         // A secondary cluster's users come from the primary.
         case .available where isSecondary, .resettingMasterCredentials where isSecondary:
             guard cluster.password != nil || cluster.status != .available else { break }

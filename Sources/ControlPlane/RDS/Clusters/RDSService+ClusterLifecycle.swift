@@ -84,9 +84,17 @@ extension RDSService {
         }
     }
 
+    /// An engine needs its programs to start and, as at AWS, its key.
+    func checkCanStart(_ cluster: ClusterRecord) async throws {
+        guard offers.offer(for: cluster) != nil else {
+            throw invalidCluster("The engine of DB cluster \(cluster.id), \(cluster.family), is not installed.")
+        }
+        try await checkKey(of: cluster)
+    }
+
     private func startCluster(_ input: Input) async throws -> AWSValue {
         let record = try cluster(input.required("DBClusterIdentifier"), in: state)
-        try await checkKey(of: record)
+        try await checkCanStart(record)
         // AWS requires this call once the key is usable again. Here the cluster recovers on its own.
         if record.isLocked == true { return ["DBCluster": describe(record, state)] }
         return try await turn(input, from: .stopped, to: .starting) { state, id in state.start(membersOf: id) }

@@ -325,8 +325,7 @@ extension RDSService {
 
     private func rebootInstance(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBInstanceIdentifier")
-        // As at AWS, an engine stopped on request needs its key to start again.
-        if let cluster = try state.clusters[instance(name, in: state).cluster] { try await checkKey(of: cluster) }
+        if let cluster = try state.clusters[instance(name, in: state).cluster] { try await checkCanStart(cluster) }
         return try await update { state in
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
