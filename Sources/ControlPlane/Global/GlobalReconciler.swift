@@ -15,6 +15,8 @@ package actor GlobalReconciler {
     private static let busyInterval: Duration = .milliseconds(100)
     /// How long to keep asking other regions at startup whether this one still has the primary cluster.
     private static let wordPatience: Duration = .seconds(15)
+    /// How long the creation of a secondary cluster may fail for the same reason before an event reports it.
+    private static let creationPatience: Duration = .seconds(10)
     /// A switchover is cancelled if its target does not catch up within this time.
     private static let catchUpSecondsMax: Int64 = 60
     /// The lag at which a secondary counts as disconnected.
@@ -32,7 +34,7 @@ package actor GlobalReconciler {
     private let logger: Logger
     /// The role last sent to the data plane, by resource ID: a new cluster may reuse a deleted one's name.
     private var told: [String: GlobalPart] = [:]
-    private var troubles: [String: String] = [:]
+    private var troubles: [String: (error: String, since: ContinuousClock.Instant)] = [:]
 
     package init(
         keeper: StateKeeper, plane: any DataPlane, link: RegionLink, account: Account, crash: CrashPoint, logger: Logger
@@ -83,9 +85,15 @@ package actor GlobalReconciler {
                 // A removed member must not erase the progress of its replacement.
                 if let reached, let global = cluster.globalCluster { progress[global] = reached }
                 try await note(cluster, isReplicating: reached?.lagMilliseconds != nil)
-                troubles[cluster.id] = nil
+                troubles[cluster.resourceID] = nil
             } catch {
-                guard troubles.updateValue("\(error)", forKey: cluster.id) != "\(error)" else { continue }
+                if let known = troubles[cluster.resourceID], known.error == "\(error)" {
+                    guard cluster.status == .creating, known.since + Self.creationPatience < .now else { continue }
+                    let event = EventKind.creationFailed(of: "cluster \(cluster.id)", known.error)
+                    try? await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account) }
+                    continue
+                }
+                troubles[cluster.resourceID] = ("\(error)", .now)
                 logger.warning(
                     "cannot reconcile a member of a global cluster",
                     metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
@@ -177,7 +185,9 @@ package actor GlobalReconciler {
 
     private func create(_ cluster: ClusterRecord, _ part: GlobalPart) async throws {
         guard let source = part.source else {
-            throw ControlError("the primary region has not reported its cluster's address", remedy: "retrying")
+            throw ControlError(
+                "the primary region has not reported its cluster's address",
+                remedy: "the primary needs an instance, and an address of `borealis up --network`")
         }
         let host = try await plane.ensureCluster(
             ClusterSpec(
