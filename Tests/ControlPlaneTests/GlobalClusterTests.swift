@@ -298,6 +298,8 @@ import Testing
         #expect(throws: GlobalRefusal.self) { try global.perform(.switchOver(to: Self.far)) }
         global.members[1].isConnected = false
         #expect(throws: GlobalRefusal.self) { try global.perform(.switchOver(to: Self.there)) }
+        (global.members[1].isConnected, global.members[1].isUnreachable) = (true, true)
+        #expect(throws: GlobalRefusal.self) { try global.perform(.switchOver(to: Self.there)) }
     }
 
     @Test func `a deposed region's record loses to its successor's, despite later changes`() async throws {

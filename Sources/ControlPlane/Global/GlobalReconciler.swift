@@ -132,7 +132,9 @@ package actor GlobalReconciler {
         guard keeper.state.members(of: cluster.id).contains(where: { $0.status != .deleting }) else { return nil }
         // A secondary that has lost its replication stream reports an ever-growing lag.
         let lag = writer?.lagMilliseconds.flatMap { $0 < Self.lagSecondsMax * 1000 ? $0 : nil }
-        return RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed.lossTerm)
+        return RegionMessage.Progress(
+            position: writer?.replayed, lagMilliseconds: lag, lossTerm: followed.lossTerm,
+            isUnreachable: found?.hasNetworkAddress == false ? true : nil)
     }
 
     /// Updates the document of a global cluster whose primary is in this region.

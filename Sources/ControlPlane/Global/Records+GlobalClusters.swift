@@ -38,6 +38,8 @@ package struct GlobalClusterRecord: StateRecord {
         package var machines: [String]?
         /// Whether the member is replicating.
         package var isConnected = false
+        /// Whether other machines cannot reach it, so that it could not be replicated from; nil means false.
+        package var isUnreachable: Bool?
 
         /// Where it replicates from. Behind NAT, the reported addresses may be those of other machines here.
         fileprivate var addresses: [String] {
@@ -158,6 +160,11 @@ extension GlobalClusterRecord {
             }
             guard target.isConnected else {
                 throw .state("The secondary cluster \(target.cluster) in \(region) is not currently replicating.")
+            }
+            guard target.isUnreachable != true else {
+                throw .state(
+                    "The secondary cluster \(target.cluster) in \(region) has no network address to be replicated from."
+                )
             }
             transition = Transition(from: primary, to: region, allowsDataLoss: false, began: .now)
         }

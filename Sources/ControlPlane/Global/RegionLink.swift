@@ -275,6 +275,7 @@ extension DesiredState {
             global.members[index].isConnected =
                 message.progress[global.id].map { global.isCurrent(lossTerm: $0.lossTerm) && $0.lagMilliseconds != nil }
                 ?? false
+            global.members[index].isUnreachable = message.progress[global.id]?.isUnreachable
             guard global != before else { continue }
             global.revision += 1
             globalClusters[global.id] = global

@@ -16,6 +16,8 @@ struct RegionMessage: Codable, Sendable {
         var lagMilliseconds: Int?
         /// The `lossTerm` of the history that the member follows. Nil from an older version.
         var lossTerm: Int?
+        /// As in `GlobalClusterRecord.Member`.
+        var isUnreachable: Bool?
     }
 
     /// What the receiver is asked to decide.

@@ -133,6 +133,8 @@ package struct ObservedCluster: Sendable {
     package var downZones: [String] = []
     /// Whether it listens where other machines may reach it.
     package var isPublic = false
+    /// Whether its writer endpoint has an address for other machines. A region with few addresses may run out.
+    package var hasNetworkAddress = true
     /// The clients that the endpoints admit; nil allows all.
     package var allowed: [AddressRange]?
 

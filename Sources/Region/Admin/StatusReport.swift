@@ -331,7 +331,7 @@ extension StatusReport.Cluster {
         status == .paused && writerEndpoint?.isListening == true
     }
 
-    private var writerEndpoint: StatusReport.Endpoint? { endpoints?.first { $0.kind == "writer" } }
+    package var writerEndpoint: StatusReport.Endpoint? { endpoints?.first { $0.kind == "writer" } }
 
     /// Parses `name=value` by the rules of the cluster's engine.
     package func parseSetting(_ text: String) throws -> (name: String, value: String) {

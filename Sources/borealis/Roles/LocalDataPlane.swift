@@ -57,6 +57,7 @@ struct LocalDataPlane: DataPlane {
             observed.downZones = report.downZones ?? []
             observed.isStopped = cluster.status == .stopped
             observed.isPublic = report.network != nil || report.servesAtMachines == true
+            observed.hasNetworkAddress = cluster.writerEndpoint?.networkHost != nil
             observed.allowed = cluster.allowed
             observed.readers = cluster.readers.map { Self.observed($0, .reader, directory) }
             observed.failover = cluster.failover.map {
