@@ -16,11 +16,13 @@ import Testing
                 let packet = [UInt8(payload.count), 0, 0, sequence] + payload
                 var answer = [UInt8](repeating: 0, count: 256)
                 send(client, packet, packet.count, Int32(MSG_NOSIGNAL))
-                recv(client, &answer, answer.count, 0)
+                let count = recv(client, &answer, answer.count, 0)
+                // Anything longer than a farewell would be a password or its scramble.
+                if sequence == 2 { #expect((count > 5) == switches) }
             }
         } connect: { path in
             let found = MariaProbe.knock(socket: path, user: "u", password: "p", timeoutMilliseconds: 10_000)
-            #expect(found == (switches ? .ready : .notYet("no answer to the login")))
+            #expect(found == .ready)
         }
     }
 

@@ -71,14 +71,16 @@ final class MariaConnection {
     /// - Parameter password: given only on a Unix socket, because MySQL may ask for it in plaintext
     func logIn(_ response: MySQLHandshakeResponse, revealing password: String?) -> ByteBuffer? {
         guard send(response.write), let verdict = receive() else { return nil }
-        guard let password, let request = try? MySQLAuthSwitch(reading: verdict) else { return verdict }
+        // MySQL asks an unknown user for any of its plugins. That request is then the verdict.
+        guard let password, let request = try? MySQLAuthSwitch(reading: verdict),
+            request.plugin == MySQLScrambles.cachingSHA2
+        else { return verdict }
         return switchPlugin(request, password: Array(password.utf8))
     }
 
     /// MySQL's accounts use caching_sha2_password. Its fast path works once the server has cached the password.
     private func switchPlugin(_ request: MySQLAuthSwitch, password: [UInt8]) -> ByteBuffer? {
-        guard request.plugin == MySQLScrambles.cachingSHA2,
-            send({ $0.writeBytes(MySQLScrambles.cachingSHA2(password: password, challenge: request.challenge)) }),
+        guard send({ $0.writeBytes(MySQLScrambles.cachingSHA2(password: password, challenge: request.challenge)) }),
             let next = receive()
         else { return nil }
         switch Array(next.readableBytesView) {
