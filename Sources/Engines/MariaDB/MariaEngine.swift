@@ -246,8 +246,10 @@ package struct MariaEngine: EngineAdapter {
         return [("plugin_dir", pluginDirectory)] + ed25519 + [("plugin_load_add", name)]
     }
 
-    /// File locks end with their process, so only the socket and the pid file of a dead server can be there.
-    package func removeLeftovers(root: String) { EngineFile.remove([pidFile, socket], of: settings.account) }
+    /// MySQL would refuse to start if the process id in its socket's lock file is in use again, or if that file is empty.
+    package func removeLeftovers(root: String) {
+        EngineFile.remove([pidFile, socket, "\(socket).lock"], of: settings.account)
+    }
 
     /// The account of the health check; only it has this name on `localhost`.
     package static var watcher: String { MariaAccounts.watcher }

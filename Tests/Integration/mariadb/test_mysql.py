@@ -89,6 +89,12 @@ def test_a_point_in_time_can_be_opened(region):
         assert connection.value("SELECT COUNT(*) FROM t.moment") == "1"
 
 
+def test_a_lock_file_from_before_a_power_failure_is_removed(region):
+    region.down()
+    (region.directory / "instances/demo-1/engine/run/mariadb.sock.lock").touch()
+    region.up()
+
+
 def test_readers_are_refused(region):
     result = region.command("instance", "add", "--cluster", "demo", check=False)
     assert result.returncode != 0 and "MySQL, for which readers are not supported" in result.stderr, result.stderr
