@@ -111,6 +111,14 @@ struct MariaAccounts {
         "ALTER ROUTINE", "EVENT", "TRIGGER",
     ]
 
+    private var mysqlGrants: String {
+        """
+        GRANT \(Self.mysqlPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
+        GRANT \(Self.mysqlDynamicPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
+        REVOKE \(Self.mysqlRevoked.joined(separator: ", ")) ON mysql.* FROM '\(administrator)'@'%';
+        """
+    }
+
     /// The `init_file` for files restored from a backup, which may predate the current password: one statement per
     /// line. If a statement fails, the rest are skipped and the server starts serving.
     var adoption: String {
@@ -128,7 +136,8 @@ struct MariaAccounts {
         let forgetting =
             "DELETE FROM mysql.password_history WHERE User IN ('\(administrator)', '\(Self.watcher)');"
         let patience = "SET SESSION max_statement_time = 0;"
-        let statements = flavour == .mariadb ? [patience] + accounts + [mariaGrants] : [forgetting] + accounts
+        let statements =
+            flavour == .mariadb ? [patience] + accounts + [mariaGrants] : [forgetting] + accounts + [mysqlGrants]
         return (statements + ["SHUTDOWN;\n"]).joined(separator: "\n")
     }
 
@@ -138,9 +147,7 @@ struct MariaAccounts {
         let text = Self.literal(password)
         return """
             CREATE USER '\(administrator)'@'%' IDENTIFIED WITH caching_sha2_password BY \(text);
-            GRANT \(Self.mysqlPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
-            GRANT \(Self.mysqlDynamicPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
-            REVOKE \(Self.mysqlRevoked.joined(separator: ", ")) ON mysql.* FROM '\(administrator)'@'%';
+            \(mysqlGrants)
             \(logGrants)
             CREATE USER '\(Self.watcher)'@'localhost' IDENTIFIED WITH caching_sha2_password BY \(text) \
             PASSWORD EXPIRE NEVER PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY;

@@ -163,7 +163,10 @@ package struct MariaEngine: EngineAdapter {
     /// An event that became due in it would be cut off, and count as executed.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         try writeOwn(accounts.adoption, to: adoptionFile)
-        return launch(mount, more: ["--skip-networking", "--event-scheduler=DISABLED", "--init-file=\(adoptionFile)"])
+        // With its source's `server_uuid`, a copy would give the same GTIDs to other transactions.
+        return launch(
+            mount, after: isMySQL ? "rm -f \"$0/auto.cnf\" || exit\n" : "",
+            more: ["--skip-networking", "--event-scheduler=DISABLED", "--init-file=\(adoptionFile)"])
     }
 
     private var adoptionFile: String { "\(settings.directory)/adoption.sql" }
@@ -186,9 +189,10 @@ package struct MariaEngine: EngineAdapter {
         return ActivitySource(path: settings.activityFile, log: logFile, reader: reader)
     }
 
-    private func launch(_ mount: EngineMount, more: [String]) -> Launch {
+    /// - Parameter preamble: lines for the beginning of `MariaStartScript`
+    private func launch(_ mount: EngineMount, after preamble: String = "", more: [String]) -> Launch {
         let data = "\(mount.root)/\(dataDirectory)"
-        let script = BinlogExpiry.script(overrides: settings.overrides) + MariaStartScript.text
+        let script = preamble + BinlogExpiry.script(overrides: settings.overrides) + MariaStartScript.text
         var arguments = [
             "-c", script, data, flavour.title, "\(server?.server.number ?? .max)",
             server?.path ?? "\(settings.binaries)/mariadbd",
@@ -246,7 +250,8 @@ package struct MariaEngine: EngineAdapter {
         return [("plugin_dir", pluginDirectory)] + ed25519 + [("plugin_load_add", name)]
     }
 
-    /// MySQL would refuse to start if the process id in its socket's lock file is in use again, or if that file is empty.
+    /// MySQL would refuse to start if the process id in its socket's lock file is in use again, or if that file is
+    /// empty.
     package func removeLeftovers(root: String) {
         EngineFile.remove([pidFile, socket, "\(socket).lock"], of: settings.account)
     }

@@ -116,6 +116,19 @@ def test_a_password_reuse_policy_does_not_prevent_a_clone(make_maria):
         assert twin.value("SELECT Password_reuse_history FROM mysql.user WHERE User = 'admin'") == "3"
 
 
+def test_a_clone_has_its_own_uuid_and_a_master_user_with_privileges(make_maria):
+    region = make_maria(arguments=["--mariadb-bin", BINARIES])
+    region.up()
+    with region.connect() as connection:
+        uuid = connection.value("SELECT @@server_uuid")
+        connection.execute("RENAME USER admin TO former")
+    with Connection(json.loads(region.command("clone", "twin", "--cluster", "demo", "--json").stdout)["url"]) as twin:
+        assert twin.value("SELECT @@server_uuid") != uuid
+        twin.execute("CREATE DATABASE allowed")
+        with pytest.raises(ServerError):
+            twin.execute("UPDATE mysql.user SET Super_priv = 'Y'")
+
+
 def test_a_parameter_group_configures_the_server(make_maria):
     region = make_maria(arguments=["--mariadb-bin", BINARIES, "--api-port", free_port()])
     region.up("--no-demo")
