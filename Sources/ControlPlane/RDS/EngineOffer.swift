@@ -37,10 +37,9 @@ package struct EngineOffer: Sendable {
 
     /// The engine's server program.
     static func server(of kind: EngineKind, binaries: String) throws -> String {
-        let names = kind == .postgres ? ["postgres"] : ["mariadbd", "mysqld"]
-        let candidates = [binaries, "/usr/sbin"].flatMap { directory in names.map { "\(directory)/\($0)" } }
-        guard let program = candidates.first(where: { FileManager.default.isExecutableFile(atPath: $0) }) else {
-            throw ControlError("cannot find the program \(binaries)/\(names[0])", remedy: "install \(kind.package())")
+        let found = kind == .postgres ? "\(binaries)/postgres" : MariaEngine.serverProgram(binaries: binaries)
+        guard let program = found, FileManager.default.isExecutableFile(atPath: program) else {
+            throw ControlError("cannot find the server program in \(binaries)", remedy: "install \(kind.package())")
         }
         return program
     }

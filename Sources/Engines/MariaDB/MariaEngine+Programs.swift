@@ -19,8 +19,16 @@ extension MariaEngine {
 
     /// The client program for a server, and its option that verifies the server's certificate and address.
     package static func client(binaries: String) -> (path: String, verification: String) {
-        (program("mariadb", in: binaries) ?? "/usr/bin/mariadb", "--ssl-verify-server-cert")
+        if MySQLServer.find(in: binaries)?.server.flavour == .mysql, let own = program("mysql", in: binaries),
+            program("mariadb", in: binaries) == nil
+        {
+            return (own, "--ssl-mode=VERIFY_IDENTITY")
+        }
+        return (program("mariadb", in: binaries) ?? "/usr/bin/mariadb", "--ssl-verify-server-cert")
     }
+
+    /// The path of the server that instances run; nil if there is none.
+    package static func serverProgram(binaries: String) -> String? { MySQLServer.find(in: binaries)?.path }
 
     /// Finds the directory of MariaDB's or MySQL's server: `requested`, else $BOREALIS_MARIADB_BIN, else Debian's.
     ///
