@@ -16,8 +16,8 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private static let conflicts: Set<UInt16> = [1020, 1206]
     private static let lockTimeout: UInt16 = 1205
     /// Overrides the server's defaults and `init_connect`. Without autocommit, a statement outside a transaction would
-    /// be rolled back when its session ends. The collation is the one that the login asks for.
-    private static let settings = "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, autocommit = 1"
+    /// be rolled back when its session ends. The collation is the one that the server's own client would have.
+    private static let settings = "SET NAMES utf8mb4, autocommit = 1"
 
     private let server: SQLServer
     private let login: SQLLogin

@@ -163,6 +163,23 @@ def test_a_parameter_group_configures_the_server(make_maria):
     Connection(url).close()
 
 
+def test_the_data_api_has_the_collation_of_mysqls_tables(make_maria):
+    region = make_maria(arguments=["--mariadb-bin", BINARIES, "--api-port", free_port()])
+    region.up("--no-demo")
+    rds, engine = region.aws(), {"Engine": "aurora-mysql", "DBClusterIdentifier": "c"}
+    cluster = rds.create_db_cluster(
+        **engine, MasterUsername="app", ManageMasterUserPassword=True, Port=free_port(), DatabaseName="shop",
+        EnableHttpEndpoint=True)["DBCluster"]
+    rds.create_db_instance(**engine, DBInstanceIdentifier="c-1", DBInstanceClass="db.t4g.medium")
+    rds.get_waiter("db_instance_available").wait(
+        DBInstanceIdentifier="c-1", WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
+    names = {"resourceArn": cluster["DBClusterArn"], "secretArn": cluster["MasterUserSecret"]["SecretArn"]}
+    for sql in ["CREATE TABLE t (name TEXT)", "INSERT INTO t VALUES (1)",
+                "SELECT * FROM t WHERE name = CAST(1 AS CHAR)"]:
+        answer = region.aws("rds-data").execute_statement(**names, database="shop", sql=sql)
+    assert answer["records"] == [[{"stringValue": "1"}]]
+
+
 def test_the_other_server_is_refused(region, make_maria):
     region.down()
     region.arguments = ["--mariadb-bin", "/usr/sbin"]
