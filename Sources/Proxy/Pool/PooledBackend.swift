@@ -102,23 +102,6 @@ protocol Initialisable {
     init()
 }
 
-struct TopologyAnswer {
-    var isWriter: Bool
-    var lagSeconds: Double
-    /// If two targets claim to be the writer, the higher generation wins.
-    var generation: Int
-    /// Whether only a promotion raises `generation`, so that a writer with a lower one is stale.
-    var isEpoch = false
-    /// The reader has replayed all the log it received, and is no longer streaming.
-    var isCutOff = false
-    var isStreaming = true
-    /// Identifies the log that the server writes or streams, if the monitor's account may see that: a PostgreSQL
-    /// timeline, or a MySQL writer's server id.
-    var origin: Int?
-    /// The `origin` that a MySQL server receives from, or is connecting to. It may claim to be a writer all the same.
-    var upstream: Int?
-}
-
 /// A client connection, as the pool sees it.
 protocol BackendBorrower: AnyObject {
     associatedtype Backend: PooledBackend

@@ -6,11 +6,13 @@
 /// claimant loses, then one that does not respond, then one with a lower generation.
 ///
 /// Times are monotonic nanoseconds.
-struct TargetRoles {
-    typealias Address = ProxyConfiguration.Address
+package struct TargetRoles {
+    package typealias Address = ProxyConfiguration.Address
 
     /// A reader that was too far behind for this long while there was a writer did not just lose that writer.
     private static let stalePatience: Int64 = 5_000_000_000
+    /// Such a reader returns only after this long. A standby whose WAL is gone streams for a moment at every attempt.
+    private static let freshPatience: Int64 = 500_000_000
 
     private struct Role {
         let target: Address
@@ -27,6 +29,8 @@ struct TargetRoles {
         var source: Address?
         /// When its lag exceeded the limit although there was a writer.
         var staleSince: Int64?
+        /// Since when its lag has been within the limit.
+        var freshSince: Int64?
 
         var isClaimant: Bool { answer?.isWriter == true }
     }
@@ -35,8 +39,10 @@ struct TargetRoles {
     private var writer: Address?
     private var writerHeard: Int64 = 0
 
+    package init() {}
+
     /// Replaces the list of targets. Those that remain keep their history.
-    mutating func follow(_ targets: [Address]) {
+    package mutating func follow(_ targets: [Address]) {
         roles = targets.map { target in
             var role = self[target] ?? Role(target: target)
             if let successor = role.successor, !targets.contains(successor) { role.successor = nil }
@@ -49,12 +55,12 @@ struct TargetRoles {
 
     // MARK: Answers
 
-    mutating func lose(_ target: Address) {
+    package mutating func lose(_ target: Address) {
         for index in roles.indices where roles[index].target == target { roles[index].answer = nil }
     }
 
     /// - Parameter maximumLag: in seconds
-    mutating func note(_ answer: TopologyAnswer, from target: Address, maximumLag: Double, now: Int64) {
+    package mutating func note(_ answer: TopologyAnswer, from target: Address, maximumLag: Double, now: Int64) {
         guard let index = roles.firstIndex(where: { $0.target == target }) else { return }
         for other in roles.indices {
             // The successor is no longer ahead: for example, a reader that was promoted and is now a reader again.
@@ -69,8 +75,11 @@ struct TargetRoles {
         role.isBehind = target != writer && self[writer]?.generation ?? 0 > answer.generation
         role.source = source(of: role, answer)
         if answer.isWriter { writerHeard = now } else { role.hasBeenReader = true }
-        if answer.isWriter || answer.lagSeconds <= maximumLag {
-            role.staleSince = nil
+        let isFresh = answer.isWriter || answer.lagSeconds <= maximumLag
+        role.freshSince = isFresh ? role.freshSince ?? now : nil
+        if let fresh = role.freshSince {
+            let wasLongStale = !answer.isWriter && fresh - (role.staleSince ?? fresh) > Self.stalePatience
+            if !wasLongStale || now - fresh >= Self.freshPatience { role.staleSince = nil }
         } else if writer != nil, role.staleSince == nil {
             role.staleSince = now
         }
@@ -90,7 +99,7 @@ struct TargetRoles {
     /// Elects the writer, and returns it and the readers in the order of the targets.
     ///
     /// - Parameter overdue: the targets whose next answer is late
-    mutating func elect(overdue: [Address]) -> [Topology.Member] {
+    package mutating func elect(overdue: [Address]) -> [Topology.Member] {
         let chosen = newestWriter(overdue: overdue)
         writer = chosen?.target
         if let chosen, chosen.answer?.isEpoch == true {
@@ -129,6 +138,7 @@ struct TargetRoles {
 
     /// Without a writer, a disconnected reader is not missing any writes, unless it had fallen behind long before.
     private func lag(of role: Role, _ answer: TopologyAnswer) -> Double {
+        guard role.staleSince == nil || role.freshSince == nil else { return Topology.unknownLag }
         guard writer == nil else { return answer.lagSeconds }
         if let since = role.staleSince, writerHeard - since > Self.stalePatience { return Topology.unknownLag }
         return answer.isCutOff ? 0 : answer.lagSeconds

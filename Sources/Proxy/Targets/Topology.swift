@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Which of a group's targets may be written to, and which may be read.
-struct Topology: Sendable, Equatable {
-    struct Member: Sendable, Equatable {
+package struct Topology: Sendable, Equatable {
+    package struct Member: Sendable, Equatable {
         var target: ProxyConfiguration.Address
         var isWriter: Bool
         var lagSeconds: Double
@@ -18,13 +18,13 @@ struct Topology: Sendable, Equatable {
     /// Targets that timed out, although there is no proof that they are down.
     var silent: [ProxyConfiguration.Address] = []
 
-    var writer: ProxyConfiguration.Address? { members.first { $0.isWriter }?.target }
+    package var writer: ProxyConfiguration.Address? { members.first { $0.isWriter }?.target }
 
     /// The lag of a reader that must not be used, in seconds.
     static let unknownLag = 1e9
 
     /// Without a writer, as in a secondary cluster, the limit counts from the most current reader.
-    func readers(maximumLag: Double) -> [ProxyConfiguration.Address] {
+    package func readers(maximumLag: Double) -> [ProxyConfiguration.Address] {
         let best = writer == nil ? members.map(\.lagSeconds).filter { $0 < Self.unknownLag }.min() ?? 0 : 0
         return members.filter { !$0.isWriter && $0.lagSeconds <= best + maximumLag }.map(\.target)
     }
@@ -38,4 +38,8 @@ struct Topology: Sendable, Equatable {
     }
 
     func contains(_ target: ProxyConfiguration.Address) -> Bool { members.contains { $0.target == target } }
+}
+
+extension Topology {
+    package init(of members: [Member]) { self.init(members: members) }
 }
