@@ -180,7 +180,7 @@ package struct ObservedCluster: Sendable {
 extension ObservedCluster {
     /// Whether its volume is filled and its writer accepts connections or has paused, as when a backtrack or an upgrade
     /// has ended.
-    var isInService: Bool { isFilled && writer.map { $0.isAvailable || $0.phase == .paused } == true }
+    var isInService: Bool { isFilled && writer.map { $0.isAvailable || $0.isPaused } == true }
 
     /// The instances with a reported state.
     var instances: [Instance] { (writer.map { [$0] } ?? []) + readers }

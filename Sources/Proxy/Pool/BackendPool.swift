@@ -344,7 +344,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
                 let failed = failedAt[target].flatMap { now - $0 < Self.avoidanceNanoseconds ? $0 : nil }
                 return (failed ?? 0, group.connectionCount(target))
             }
-            return usableReaders.sorted { rank($0) < rank($1) }
+            return usableReaders.map { (target: $0, rank: rank($0)) }.sorted { $0.rank < $1.rank }.map(\.target)
         }
     }
 
@@ -584,17 +584,16 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     func topologyChanged() {
         updateLimits()
         closeIdle { !isWanted($0.target) }
-        leaveSilent()
+        leaveForsaken()
         retryAt = 0
         failures = 0
         if hasNoReader || key.isSplit && !group.hasFollowers { dismissAll(.noReader) }
         openMore(Uptime.now())
     }
 
-    /// Closes connections to unresponsive targets, so that their clients stop waiting. For a reader this happens when
-    /// it times out; for a writer only when it has a successor, as its statements may still execute. That includes
-    /// one that has become read-only, where a pinned client would stay for good.
-    private func leaveSilent() {
+    /// Closes the connections on which a client would wait or stay pinned for good: to a reader that has timed out or
+    /// was promoted, and to a writer that has a successor. Until it has one, its statements may still execute.
+    private func leaveForsaken() {
         for connection in Array(connections.values) where isForsaken(connection.target) { connection.close() }
     }
 
