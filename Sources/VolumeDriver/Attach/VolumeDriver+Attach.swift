@@ -110,11 +110,8 @@ extension VolumeDriver {
         }
         try takePin(at: at)
         // Laying out many files can outlast the lease, and the pump, which renews it, is not running yet.
-        let done = Latch()
-        defer { done.open() }
-        startThread("lease") { [self] in
-            while !done.wait(.seconds(1)) { renewPin() }
-        }
+        let renewal = Renewal("lease", every: .seconds(1)) { [self] in renewPin() }
+        defer { renewal.end() }
         let namespace = try readNamespace(at: at, required: required, recovered: nil)
         core.withLock { core in
             core.view = (at, namespace)

@@ -148,13 +148,11 @@ package struct SegmentCopy: Sendable {
 
     /// Makes the node keep the layers while `body` runs, however long it goes without a request.
     package func holding<T>(_ body: () throws -> T) rethrows -> T {
-        let ended = Latch()
-        defer { ended.open() }
-        startThread("copy") {
-            while !ended.wait(Self.renewalInterval), let layer = description.layers.first?.number {
-                _ = try? transport.call(.layerContent(copy: number, layer: layer, offset: 0, count: 0), node: node)
-            }
+        let renewal = Renewal("copy", every: Self.renewalInterval) {
+            guard let layer = description.layers.first?.number else { return }
+            _ = try? transport.call(.layerContent(copy: number, layer: layer, offset: 0, count: 0), node: node)
         }
+        defer { renewal.end() }
         return try body()
     }
 
