@@ -21,7 +21,7 @@ internal import Logging
 ///     run/                settings, sockets and locks of the processes; layers on their way to a backup (0700)
 ///     backups/            backups in the `BackupCatalog` layout, unless stored elsewhere (0700)
 ///     storage/ROLE/       a storage process's journal and segments (0700)
-///     instances/ID/       volume/ (the local cache), engine/ (configuration, socket, log)
+///     instances/ID/       volume/ (the local cache), dropped/ (one to delete), engine/ (settings, socket, log)
 ///     lib/                the shim, where every account can load it
 ///     logs/               one file per process (0700)
 ///     audit/              who called the AWS API (0700)
@@ -82,8 +82,8 @@ package struct DataDirectory: Sendable {
     package func instance(_ id: String) -> String { "\(instances)/\(id)" }
     package func engine(_ instance: String) -> String { "\(self.instance(instance))/engine" }
 
-    /// The storage processes that have a directory here. Does not access the directories' content. Other entries are the
-    /// operator's, such as the mount point of a node's disk.
+    /// The storage processes that have a directory here. Does not access the directories' content. Other entries are
+    /// the operator's, such as the mount point of a node's disk.
     func storageRoles() throws -> [String] {
         try Directory.ownNames(in: "\(path)/storage").filter(RegionSetup.allStorageRoles.contains)
     }

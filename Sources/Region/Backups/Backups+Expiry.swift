@@ -57,10 +57,7 @@ extension Backups {
                 }
             }
         }
-        let isNews = state.withLock { state in
-            defer { state.cleanupTrouble = trouble }
-            return state.cleanupTrouble != trouble
-        }
+        let isNews = state.withLock { exchange(&$0.cleanupTrouble, with: trouble) != trouble }
         if let trouble, isNews {
             logger.warning("cannot delete expired backups yet", metadata: ["error": "\(trouble)"])
         }

@@ -116,12 +116,7 @@ final class RemoteKeeper: RoleKeeper {
 
     var isEnding: Bool { state.withLock { $0.isEnding } }
 
-    func beginEnd() -> Bool {
-        state.withLock { state in
-            defer { state.isEnding = true }
-            return !state.isEnding
-        }
-    }
+    func beginEnd() -> Bool { !state.withLock { exchange(&$0.isEnding, with: true) } }
 
     func stop(timeoutSeconds: Int) {
         state.withLock { $0.isStopping = true }

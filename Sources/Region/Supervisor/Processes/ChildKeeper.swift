@@ -79,12 +79,7 @@ final class ChildKeeper: RoleKeeper {
 
     func release() { state.withLock { $0.heldBy = nil } }
 
-    func beginEnd() -> Bool {
-        state.withLock { state in
-            defer { state.isEnding = true }
-            return !state.isEnding
-        }
-    }
+    func beginEnd() -> Bool { !state.withLock { exchange(&$0.isEnding, with: true) } }
 
     func stop(timeoutSeconds: Int) {
         let process = state.withLock { state in
