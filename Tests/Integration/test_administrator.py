@@ -61,6 +61,19 @@ def test_readers_keep_their_account(region, change):
     assert is_replicated(region, 3 if "PASSWORD" in change else 30)
 
 
+def test_the_replication_account_logs_in_to_no_database(region):
+    """Its other logins are limited by address."""
+    ensure_readers(region, 1)
+    wait_all(region, 2)
+    passfile = region.directory / "instances/demo-2/engine/source-password"
+    account = {"user": "rdsrepladmin", "password": passfile.read_text().strip().rpartition(":")[2]}
+    psycopg.connect(region.url, **account, replication="true", autocommit=True).close()
+    with pytest.raises(psycopg.OperationalError, match="rejects connection"):
+        psycopg.connect(region.url, **account, replication="database", autocommit=True)
+    with pytest.raises(psycopg.OperationalError, match="rejects connection"):
+        psycopg.connect(region.url, **account, host=str(region.directory / "instances/demo-1/engine/run"))
+
+
 def test_a_reader_that_is_promoted_by_hand_is_a_reader_again(region):
     [before] = region.cluster()["readers"]
     with reader(region) as connection:

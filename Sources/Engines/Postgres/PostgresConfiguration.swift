@@ -343,7 +343,7 @@ package struct PostgresConfiguration: Sendable {
         return """
             # TYPE  DATABASE     USER  ADDRESS       METHOD
             local   all          \(Self.nameQuoted(superuser))  peer map=\(Self.map)
-            local   all          all                 \(passwordMethod)
+            \(rejections)local   all          all                 \(passwordMethod)
             \(tokenRules)\(host) all          all   127.0.0.0/8   \(passwordMethod)
             \(host) all          all   ::1/128       \(passwordMethod)
             \(host) replication  all   127.0.0.0/8   \(passwordMethod)
@@ -351,8 +351,20 @@ package struct PostgresConfiguration: Sendable {
             """ + others
     }
 
-    /// These precede all other TCP rules, because the first match wins. The role need not exist, and a superuser is a
-    /// member only by explicit grant.
+    /// A connection with `replication=database` matches `all` rather than `replication`, and can copy everything too.
+    /// It would get around the limit on the replication account's addresses, and stay out of the activity stream.
+    /// Clients can reach the socket through `dblink`.
+    private var rejections: String {
+        let account = replication.map { Self.nameQuoted($0.account.user) }
+        let rules = [
+            account.map { "host    all          \($0)  all" }, account.map { "local   all          \($0)" },
+            tokenMethod.map { _ in "local   all          +\(Self.tokenRole)" },
+        ]
+        return rules.compactMap { $0.map { "\($0)  reject\n" } }.joined()
+    }
+
+    /// These precede all TCP rules that admit, because the first match wins. The role need not exist, and a superuser
+    /// is a member only by explicit grant.
     private var tokenRules: String {
         guard let tokenMethod else { return "" }
         return """
