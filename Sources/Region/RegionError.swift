@@ -22,7 +22,7 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
     static func noWriteQuorum(without nodes: [String]) -> RegionError {
         RegionError(
             "there is no write quorum without the storage nodes \(nodes.joined(separator: ", "))",
-            remedy: "try again when `borealis status` shows four nodes working")
+            remedy: "try again when `borealis status` shows four nodes working, with their copies")
     }
 
     static func noCluster(_ id: String) -> RegionError {

@@ -392,6 +392,8 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
         region.wait_nodes("failed", ["b1"])
         assert "volume replace a1" in region.command("status").stdout
         assert "replace a1 first" in region.command("volume", "replace", "b1", check=False).stderr
+        # The engine would stop, and its successor wait for a quorum.
+        assert "no write quorum" in region.command("volume", "detach-cache", check=False, timeout=60).stderr
 
         def are_replaced():
             # a1 restores the quorum, even when a replacement of b1 blocks its own replacement from starting.

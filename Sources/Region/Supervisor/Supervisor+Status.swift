@@ -44,20 +44,26 @@ extension Supervisor {
             report.leftDown = leftDown
             report.instancesLeftDown = try leftDown.flatMap(setup.metadata.instances(of:)).map(\.id)
         }
-        if !isBrief { report.nodesNeeded = nodesNeeded(nodeRecords, answers) }
+        if !isBrief { report.nodesNeeded = nodesNeeded(nodeRecords, answers, for: known.filter(setup.isWanted)) }
         return report
     }
 
     /// See ``StatusReport/nodesNeeded``.
-    private func nodesNeeded(_ records: [NodeRecord], _ answers: [String: ProcessStatus], groups: [GroupRecord] = [])
-        -> [String]?
-    {
+    ///
+    /// - Parameter clusters: a node that has lost its copies of all these does not count
+    private func nodesNeeded(
+        _ records: [NodeRecord], _ answers: [String: ProcessStatus], for clusters: [ClusterRecord],
+        groups: [GroupRecord] = []
+    ) -> [String]? {
+        let nodes = answers.values.flatMap(\.nodes)
+        let empties = clusters.filter { $0.state == .available }.map { emptied(nodes, of: [$0]) }
         let lacking = records.filter { record in
             guard let answer = answers[record.role] else {
                 // One slow disk can delay the answer of a process whose other nodes work.
                 return keeper(ofRole: record.role).map { $0.pid == nil || isSilent($0) } ?? true
             }
-            return !answer.nodes.contains { $0.node == record.id && $0.isWorking }
+            let isEmpty = record.state == .member && !empties.isEmpty && empties.allSatisfy { $0.contains(record.id) }
+            return isEmpty || !answer.nodes.contains { $0.node == record.id && $0.isWorking }
         }.map(\.id)
         return records.mayHaveWriteQuorum(without: lacking, in: groups) ? nil : lacking.map(\.description)
     }
@@ -67,8 +73,10 @@ extension Supervisor {
     /// This counts nodes rather than asking the writer, which may be idle, or the only one that is cut off.
     func checkWriteQuorum(of cluster: String, emit: (AdminReply) -> Bool) throws {
         func look() throws -> RegionError? {
-            let groups = try setup.metadata.cluster(cluster).map { try setup.metadata.groups(of: $0.volume) } ?? []
-            return nodesNeeded(try setup.metadata.nodes(), processes(), groups: groups).map(RegionError.noWriteQuorum)
+            let own = try setup.metadata.clusters().filter { $0.id == cluster }
+            let groups = try own.flatMap { try setup.metadata.groups(of: $0.volume) }
+            return nodesNeeded(try setup.metadata.nodes(), processes(), for: own, groups: groups)
+                .map(RegionError.noWriteQuorum)
         }
         guard let first = try look() else { return }
         _ = emit(.progress("waiting, because \(first.problem)"))
