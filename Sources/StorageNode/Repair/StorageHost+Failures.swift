@@ -49,8 +49,12 @@ extension StorageHost {
     /// disk may hang and a node must first replay its journal.
     func runRetries() {
         var (nodes, repairs) = (RetrySchedule<NodeID>(), RetrySchedule<SegmentID>())
+        var (keyless, unlocked) = (RetrySchedule<VolumeID>(), Set<VolumeID>())
         while !isStopping {
-            let (failed, unrepaired) = state.withLock { (Set($0.failed.keys), $0.unrepaired) }
+            let (failed, unrepaired, locked) = state.withLock { (Set($0.failed.keys), $0.unrepaired, $0.locked) }
+            // A key that arrives during the replay is not announced again. Only once each: it restarts all nodes.
+            let due = keyless.due(among: locked.subtracting(unlocked), now: bx_monotonic_ns())
+            unlocked.formUnion(due.filter(noteKey))
             for node in nodes.due(among: failed, now: bx_monotonic_ns()) { bringBack(node) }
             repairs.forget(except: unrepaired)
             // Shuffled, because some have to wait for others, which may keep failing.

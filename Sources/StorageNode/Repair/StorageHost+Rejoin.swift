@@ -44,8 +44,13 @@ extension StorageHost {
     }
 
     /// Restarts the nodes in the background if they replayed their journal without this volume's key and now have it.
-    package func noteKey(of volume: VolumeID) {
-        guard state.withLock({ $0.locked.contains(volume) }), (try? keys.dataKey(volume: volume)) != nil else { return }
+    ///
+    /// - Returns: whether it does
+    @discardableResult
+    package func noteKey(of volume: VolumeID) -> Bool {
+        guard state.withLock({ $0.locked.contains(volume) }), (try? keys.dataKey(volume: volume)) != nil else {
+            return false
+        }
         logger.notice("restarting the nodes, which now have a volume's key", metadata: ["volume": "\(volume)"])
         startWork("unlock") { [self] in
             let stopped = rejoining.withLock { _ in state.withLock { stopNodes(unlocking: volume, in: &$0) } }
@@ -55,6 +60,7 @@ extension StorageHost {
                 }
             }
         }
+        return true
     }
 
     /// All nodes stop at once, because the volume's journal entries are now kept only for nodes that are out.

@@ -97,7 +97,8 @@ extension StorageHostTests {
         }
     }
 
-    @Test func `a volume returns when its key arrives after the start`() throws {
+    @Test(arguments: [true, false])
+    func `a volume returns when its key arrives after the start`(isAnnounced: Bool) throws {
         try Self.withHost { host, directory in
             var load = Load(host: host, connection: host.connect { _ in })
             try load.append(3)
@@ -108,7 +109,7 @@ extension StorageHostTests {
             defer { locked.stop() }
             #expect(locked.status()[0].segments.isEmpty)
             keys.unlocking.open()
-            locked.noteKey(of: Self.volume)
+            if isAnnounced { locked.noteKey(of: Self.volume) }
             try until { locked.status().contains { $0.state == .up && $0.scl == load.end.value } }
         }
     }
