@@ -111,10 +111,13 @@ extension Backups {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
         let days = former.isKept ? former.backupDays : nil
+        // An earlier supervisor's directory may have its backups, which nothing else would ever delete.
+        let mayBeElsewhere =
+            try !setup.hosts.isEmpty && store.isInDataDirectory && !catalog.volumes().contains(former.id)
         let left = try expire(former.id, nil, days: days, onlyNewest: onlyNewest)
         state.withLock { $0.volumes[former.id]?.points = left }
         guard left.isEmpty, damage(of: former.id) == nil else { return }
-        try setup.metadata.forget(former)
+        if !mayBeElsewhere { try setup.metadata.forget(former) }
         state.withLock { $0.volumes[former.id] = nil }
     }
 

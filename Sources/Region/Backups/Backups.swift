@@ -409,7 +409,8 @@ final class Backups: Sendable {
     /// Remembers whether a store within the data directory has a disk of its own on this machine.
     ///
     /// - Parameter isKnown: whether the store has the id that it had last time
-    /// - Returns: whether it is exempt from `recogniseStore`. The user may delete all backups in the data directory, but
+    /// - Returns: whether it is exempt from `recogniseStore`. The user may delete all backups in the data directory,
+    /// but
     ///   if their disk has gone, it is just not mounted.
     private func noteDisk(isKnown: Bool) throws -> Bool {
         guard store.isInDataDirectory else { return false }
