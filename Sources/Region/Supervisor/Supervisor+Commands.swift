@@ -87,9 +87,13 @@ extension Supervisor {
             reply.host = try exclusively { try setup.chooseEndpointHost("proxy:\(name)", port: port) }
         case .networkHost(let name, let port):
             let owner = NetworkAddressRecord.owner(proxy: name)
-            reply.host = try exclusively { try setup.networkHost(of: owner, port: port) }
+            try exclusively {
+                let known = try setup.metadata.networkHosts()[owner]
+                reply.host = try setup.networkHost(of: owner, port: port)
+                if reply.host != known { try setup.saveCopies() }
+            }
         case .releaseNetworkHost(let name):
-            try exclusively { try setup.metadata.removeNetworkAddress(of: NetworkAddressRecord.owner(proxy: name)) }
+            try record { try $0.removeNetworkAddress(of: NetworkAddressRecord.owner(proxy: name)) }
         case .ensureProxy(let proxy): reply.isListening = try exclusively { try ensureProxy(proxy) }
         case .removeProxy(let name): exclusively { removeProxy(name) }
         }
