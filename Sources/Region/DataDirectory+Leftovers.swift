@@ -12,10 +12,11 @@ extension DataDirectory {
     /// certificates. Runs while no process exists except mounts, which may outlive a supervisor.
     ///
     /// Only the control plane knows which proxies exist. A proxy that it has removed has no settings file.
-    package func removeLeftovers(except instances: Set<String>) {
+    /// - Parameter keepsProxies: false on a host, which runs none but may have been the supervisor
+    package func removeLeftovers(except instances: Set<String>, keepsProxies: Bool = true) {
         for mount in (try? processes(.mount)) ?? [] where FileLock.isFree(lock(of: mount)) { removeMount(mount) }
         guard let mounts = try? processes(.mount), let proxies = try? processes(.proxy) else { return }
-        let kept = Set(instances.map(RoleKind.instance.role) + mounts + proxies)
+        let kept = Set(instances.map(RoleKind.instance.role) + mounts + (keepsProxies ? proxies : []))
         for folder in [run, "\(path)/logs", tls] {
             for name in Self.names(in: folder) {
                 guard let role = Self.role(ofFile: name), !kept.contains(role) else { continue }

@@ -67,7 +67,9 @@ package final class HostAgent: Sendable {
         if directory.hasMetadata { try retire(directory, for: invitation) }
         let agent = try HostAgent(
             options, invitation, directory, executable: executable, environment: environment, logger: logger)
-        if let instances = try? agent.instances() { directory.removeLeftovers(except: Set(instances.keys)) }
+        if let instances = try? agent.instances() {
+            directory.removeLeftovers(except: Set(instances.keys), keepsProxies: false)
+        }
         let (local, remote) = try agent.start()
         _ = signals.wait()
         let victory = agent.standing.withLock { $0.victory }
