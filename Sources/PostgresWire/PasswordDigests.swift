@@ -18,7 +18,9 @@ public enum PasswordDigests {
     }
 
     /// Whether `text` has the form of an md5 password in `pg_authid.rolpassword`, including the prefix.
-    public static func isMD5(_ text: String) -> Bool { text.hasPrefix("md5") && text.utf8.count == 35 }
+    public static func isMD5(_ text: String) -> Bool {
+        text.hasPrefix("md5") && text.utf8.count == 35 && text.dropFirst(3).allSatisfy(\.isHexDigit)
+    }
 
     public static func md5(stored: String, salt: [UInt8]) -> String {
         "md5" + Insecure.MD5.hash(data: Array(stored.utf8) + salt).hexadecimal

@@ -38,6 +38,7 @@ import Testing
         file(listener: "port: 0, read_write_split: true, host: h, name: n, allowed: []"),
         file(user: "name: app, method: TRUST"),
         file(user: "name: app, password: \(digest), method: POSTGRES_MD5, backend_password: b"),
+        file(user: "name: app, password: \(digest), backend_password: \(digest)"),
         file(
             listener: "port: 1, \(certificate)", user: "name: app, method: IAM, backend_password: b, backend_user: u",
             group: "iam: {region: r, hosts: ['h:1'], access_keys: [{id: i, secret: s, users: [app]}]}"),
@@ -154,6 +155,7 @@ import Testing
         ("name: app, method: IAM", ".backend_password: is missing"),
         ("name: app, method: IAM, backend_password: a", ".method: IAM needs a listener with tls"),
         ("name: app, password: \(digest), method: POSTGRES_MD5", ".backend_password: is missing"),
+        ("name: app, password: \(digest), backend_password: b", ".method: must be POSTGRES_MD5 for this password hash"),
         ("name: app, password: a}, {name: app, password: b", ": duplicates the user app"),
     ]
 

@@ -73,21 +73,27 @@ extension ProxyConfiguration.User {
         guard password != nil || method == .trust || method == .iam else {
             throw .init("\(path).password", "is missing; use the method TRUST for a user without a password")
         }
-        guard backendPassword != nil || !(method == .iam || isVerifier(engine)) else {
+        let hashed = method == .trust ? nil : hashMethod(engine)
+        // The hash itself would be the password. One that the servers take too only looks like a hash.
+        if let hashed, method != .iam, password?.bytes != backendPassword?.bytes,
+            hashed != method ?? (engine == .postgresql ? .scram : .native)
+        {
+            throw .init("\(path).method", "must be \(hashed.rawValue) for this password hash")
+        }
+        guard backendPassword != nil || method != .iam && hashed == nil else {
             throw .init(
                 "\(path).backend_password",
                 "is missing: the proxy cannot log in to a server with the token or password hash of \(name)")
         }
     }
 
-    /// Whether `password` is a verifier, which can check a password but cannot be used to log in.
-    private func isVerifier(_ engine: ProxyConfiguration.Engine) -> Bool {
-        guard let text = password?.reveal() else { return false }
-        return switch (engine, method) {
-        case (.postgresql, nil), (.postgresql, .scram): SCRAMVerifier(parsing: text) != nil
-        case (.postgresql, .md5): PasswordDigests.isMD5(text)
-        case (.mysql, nil), (.mysql, .native): FileAuthenticator.nativeDigest(text) != nil
-        default: false
+    /// The method that `password` is a verifier for, if it is one. That can check a password, but not be used to log
+    /// in.
+    private func hashMethod(_ engine: ProxyConfiguration.Engine) -> Method? {
+        guard let text = password?.reveal() else { return nil }
+        return switch engine {
+        case .postgresql: SCRAMVerifier(parsing: text) != nil ? .scram : PasswordDigests.isMD5(text) ? .md5 : nil
+        case .mysql: FileAuthenticator.nativeDigest(text) != nil ? .native : nil
         }
     }
 }
