@@ -667,6 +667,17 @@ def test_idle_backends_do_not_block_statements_on_their_database(cluster):
             admin.execute(text)
 
 
+def test_idle_backends_do_not_block_a_prepared_statement_on_their_database(cluster):
+    with cluster.connect(user="postgres", password="pw") as admin:
+        assert admin.pgconn.prepare(b"drop", b"DROP DATABASE again").status == psycopg.pq.ExecStatus.COMMAND_OK
+        admin.execute("CREATE DATABASE again")
+        with cluster.connect(dbname="again") as c:
+            # The closing of idle backends goes on for 5 s after a statement has asked for it.
+            c.execute("SELECT pg_sleep(6)")
+        result = admin.pgconn.exec_prepared(b"drop", [])
+        assert result.status == psycopg.pq.ExecStatus.COMMAND_OK, result.error_message
+
+
 def test_equivalent_unicode_spellings_are_different_values_and_databases(cluster):
     names = ["Kate", "\u212aate"]
     with cluster.connect(user="postgres", password="pw", client_encoding="UTF8") as admin, contextlib.ExitStack() as stack:

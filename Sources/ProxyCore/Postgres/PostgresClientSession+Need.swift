@@ -128,12 +128,10 @@ extension PostgresClientSession {
 
     func classify(_ input: ByteBuffer, from start: Int, to end: Int) -> ScriptEffects {
         let offset = start - input.readerIndex
-        let effects = input.withUnsafeReadableBytes {
+        return input.withUnsafeReadableBytes {
             let text = UnsafeRawBufferPointer(rebasing: $0[offset..<max(offset, offset + end - start)])
             return classifier.classify(text).marked(with: text, backslashes: classifier.backslashes)
         }
-        if let database = effects.single?.vacates { databaseToVacate = database }
-        return effects
     }
 
     /// Answers a Parse locally if it is for a named statement that a server has already accepted.

@@ -161,6 +161,7 @@ extension PostgresClientSession {
     private func noteSent(_ effects: [StatementEffect]) {
         for effect in effects {
             if effect.changesParsing { isChangingParsing = true }
+            if let database = effect.vacates { databaseToVacate = database }
             switch effect.kind {
             case .transactionControl: opensTransaction = true
             case .commit, .rollback: opensTransaction = effect.chains
