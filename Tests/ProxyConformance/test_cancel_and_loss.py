@@ -193,6 +193,22 @@ def test_a_pinned_client_of_a_reader_endpoint_cannot_write_after_a_promotion(fai
         reader.execute("INSERT INTO f VALUES (1)")
 
 
+def test_a_pinned_client_of_a_reader_endpoint_leaves_a_removed_standby(failover_cluster):
+    cluster = failover_cluster
+    reader = cluster.connect(port=cluster.reader_port)
+    reader.execute("SELECT pg_advisory_lock(1)")
+    with reader.transaction():
+        target = f"      - {{host: 127.0.0.1, port: {cluster.standby.port}}}\n"
+        cluster.reconfigure(cluster.config.read_text().replace(target, ""))
+        # A transaction may outlast several of the pool's periodic checks.
+        reader.execute("SELECT pg_sleep(2)")
+    with cluster.standby.connect() as standby:
+        assert until(lambda: not standby.execute("SELECT FROM pg_locks WHERE locktype = 'advisory'").rowcount, 20)
+    cluster.standby.promote()
+    with pytest.raises(psycopg.OperationalError):
+        reader.execute("CREATE TABLE f (x int)")
+
+
 def test_a_writer_that_was_down_during_the_promotion_stays_deposed(failover_cluster):
     cluster = failover_cluster
     cluster.primary.kill()

@@ -534,6 +534,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             timeOut(promised.removeValue(forKey: id))
         }
         closeHung(now)
+        if key.role == .readOnly, held > 0 { leaveRemovedReaders() }
         if machine.waiting > 0 {
             for id in machine.expire(now: now) { timeOut(waiters.removeValue(forKey: id)) }
             openMore(now)
@@ -595,6 +596,16 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     /// was promoted, and to a writer that has a successor. Until it has one, its statements may still execute.
     private func leaveForsaken() {
         for connection in Array(connections.values) where isForsaken(connection.target) { connection.close() }
+    }
+
+    /// Nothing watches a reader that is no target any more, and a pinned client could write to it once it is promoted.
+    /// Like any other client, it may finish its transaction first.
+    private func leaveRemovedReaders() {
+        for connection in connections.values.filter({ !group.topology.targets.contains($0.target) }) {
+            guard let client = connection.client, client.isPinned, !client.isInTransaction, !client.owesAnswer
+            else { continue }
+            connection.close()
+        }
     }
 
     private func isForsaken(_ target: ProxyConfiguration.Address) -> Bool {

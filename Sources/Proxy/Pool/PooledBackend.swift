@@ -110,6 +110,7 @@ protocol BackendBorrower: AnyObject {
     var endpoint: EndpointCounts { get }
     var isPinned: Bool { get }
     var isInTransaction: Bool { get }
+    var owesAnswer: Bool { get }
     /// The reader that this client used last.
     var reader: ProxyConfiguration.Address? { get set }
     func borrowed(_ connection: Backend)
