@@ -67,10 +67,9 @@ import Testing
     }
 
     /// The control plane stops after giving the engine the new password, but before recording that it did.
-    @Test func `a week-old password is rotated and its secret updated`() async throws {
-        let clients = try MasterPasswordTests.makeClients()
-        defer { try? FileManager.default.removeItem(at: clients) }
-        let fixture = try await ServiceFixture { _ in clients.path }
+    @Test(.mustEnd) func `a week-old password is rotated and its secret updated`() async throws {
+        let fixture = try await ServiceFixture()
+        await plane.acceptStatements(true)
         _ = try await fixture.perform("CreateDBCluster", Self.cluster)
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
@@ -105,13 +104,12 @@ import Testing
     }
 
     @Test func `a cluster restored from a snapshot of a stuck rotation keeps the published password`() async throws {
-        let clients = try MasterPasswordTests.makeClients()
-        defer { try? FileManager.default.removeItem(at: clients) }
-        let fixture = try await ServiceFixture { _ in clients.path }
+        let fixture = try await ServiceFixture()
+        await plane.acceptStatements(true)
         _ = try await fixture.perform("CreateDBCluster", Self.cluster)
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
-        try FileManager.default.removeItem(at: clients.appending(path: "psql"))
+        await plane.acceptStatements(false)
         let name = try #require(fixture.keeper.state.clusters["c"]?.masterSecret)
         try await fixture.keeper.update { $0.secrets[name]?.current?.created = Self.past }
         try await fixture.reconcile(plane) { $0.secrets[name]?.pending != nil }

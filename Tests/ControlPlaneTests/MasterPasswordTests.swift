@@ -8,21 +8,19 @@ import Testing
 
 /// Engines write statements to downloadable logs, so no statement may contain a password.
 @Suite struct MasterPasswordTests {
-    /// A directory of fake client programs that record their statements. They reject the password `another-one`.
-    static func makeClients() throws -> URL {
+    /// A directory with a fake MariaDB client that records its statements. It rejects the password `another-one`.
+    private static func makeClients() throws -> URL {
         let directory = FileManager.default.temporaryDirectory.appending(path: "\(UUID())")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         let script = """
             #!/bin/sh
             cat >>"${0%/*}/statements"
-            [ "$PGPASSWORD$MYSQL_PWD" != another-one ]
+            [ "$MYSQL_PWD" != another-one ]
 
             """
-        for name in ["psql", "mariadb"] {
-            let program = directory.appending(path: name)
-            try script.write(to: program, atomically: true, encoding: .utf8)
-            try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: program.path)
-        }
+        let program = directory.appending(path: "mariadb")
+        try script.write(to: program, atomically: true, encoding: .utf8)
+        try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: program.path)
         return directory
     }
 
@@ -40,6 +38,7 @@ import Testing
         defer { try? FileManager.default.removeItem(at: clients) }
         let fixture = try await ServiceFixture { _ in clients.path }
         let plane = ScriptedPlane()
+        await plane.acceptStatements(true)
         let more: [String: AWSValue] = ["Engine": .string(engine)]
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(more))
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c").with(more))
@@ -47,17 +46,15 @@ import Testing
         _ = try await fixture.perform(
             "ModifyDBCluster", ["DBClusterIdentifier": "c", "MasterUserPassword": "another-one"])
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
-        let said = try String(contentsOf: clients.appending(path: "statements"), encoding: .utf8)
+        let piped = try? String(contentsOf: clients.appending(path: "statements"), encoding: .utf8)
+        let said = await plane.statements.joined() + (piped ?? "")
         #expect(said.contains(statement) && !said.contains("another-one"))
         #expect(await plane.passwords == ["c": "another-one"])
     }
 
     @Test(.mustEnd) func `a change of password that is stuck stays pending, but blocks no other request`() async throws
     {
-        let clients = try Self.makeClients()
-        defer { try? FileManager.default.removeItem(at: clients) }
-        let fixture = try await ServiceFixture { _ in clients.path }
-        let plane = ScriptedPlane()
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
         func pending() async throws -> AWSValue? {
             let found = try await fixture.perform("DescribeDBClusters", ["DBClusterIdentifier": "c"])["DBClusters"]
             return found?.list?.first?["PendingModifiedValues"]?["MasterUserPassword"]
@@ -65,8 +62,6 @@ import Testing
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
-        let (client, away) = (clients.appending(path: "psql"), clients.appending(path: "away"))
-        try FileManager.default.moveItem(at: client, to: away)
         _ = try await fixture.perform(
             "ModifyDBCluster", ["DBClusterIdentifier": "c", "MasterUserPassword": "another-one"])
         try await fixture.keeper.update { $0.clusters["c"]?.passwordAsked = Timestamp(seconds: 1) }
@@ -75,7 +70,7 @@ import Testing
             "CreateDBClusterSnapshot", ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "s"])
         #expect(try await pending() == "****")
 
-        try FileManager.default.moveItem(at: away, to: client)
+        await plane.acceptStatements(true)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.password == nil }
         #expect(try await pending() == nil)
         #expect(await plane.passwords == ["c": "another-one"])

@@ -25,6 +25,8 @@ actor ScriptedPlane: DataPlane {
     private var leftDown: [String] = []
     private var isLocked = false
     private var sessions: [ActiveSession] = []
+    private var acceptsStatements = false
+    private(set) var statements: [String] = []
     /// The rows for the next queries about running statements; nil for an error.
     private(set) var answers: [[[String]]?] = []
     /// The instances whose removal has waited for their activity, which is never delivered.
@@ -337,10 +339,13 @@ actor ScriptedPlane: DataPlane {
         InstanceFacts(sessions)
     }
     func answerQueries(with answers: [[String]]?...) { self.answers = answers }
+    /// Whether other statements succeed, without rows.
+    func acceptStatements(_ isAccepting: Bool) { acceptsStatements = isAccepting }
     func query(_ instance: String, _ statements: [String]) async throws -> [[String]] {
-        // The catalog is never known.
-        guard statements.joined().contains("pg_stat_activity"), let rows = answers.isEmpty ? [] : answers.removeFirst()
-        else { throw Refusal() }
+        self.statements += statements
+        var rows: [[String]]? = acceptsStatements ? [] : nil
+        if statements.joined().contains("pg_stat_activity") { rows = answers.isEmpty ? [] : answers.removeFirst() }
+        guard let rows else { throw Refusal() }
         return rows
     }
     func retireInstance(_ id: String) async throws {}
