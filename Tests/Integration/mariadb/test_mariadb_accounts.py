@@ -117,6 +117,21 @@ def test_durability_settings_and_their_privileges_are_out_of_reach(region, state
         assert connection.execute(f"SELECT {SETTINGS}") == before == [("2", "1")]
 
 
+def test_a_grant_on_all_databases_can_leave_out_the_grant_tables(region):
+    """As docs/compatibility.md advises."""
+    with region.connect() as connection:
+        connection.execute("CREATE USER wide IDENTIFIED BY 'secret'")
+        connection.execute("GRANT ALL ON `%`.* TO wide")
+        connection.execute("GRANT SHOW VIEW ON mysql.* TO wide")
+        try:
+            with Connection("mysql://wide:secret@" + region.url.partition("@")[2]) as wide:
+                with pytest.raises(ServerError) as refused:
+                    wide.execute("UPDATE mysql.global_priv SET Priv = Priv WHERE User = 'wide'")
+                assert refused.value.code == 1142
+        finally:
+            connection.execute("DROP USER wide")
+
+
 def test_no_client_has_all_privileges(region):
     """The instance's own account only works on the local socket."""
     with region.connect() as connection:
