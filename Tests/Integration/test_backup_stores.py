@@ -703,13 +703,17 @@ def test_a_paused_cluster_gives_up_its_cache_when_the_disk_runs_short(make_regio
     region = make_region(arguments=["--no-api"])
     with contextlib.closing(FullDisk(region.directory, 4000)) as disk:
         disk.mount()
-        region.up("--pause-after", "3s")
+        region.up("--pause-after", "3s", "--readers", 1)
         with region.connect() as connection:
             run_in_engine(connection, "yes | dd of=text bs=1M count=500 iflag=fullblock conv=fsync")
         region.wait("it pauses", lambda status: status["clusters"][0]["status"] == "paused")
-        until("the cache is kept", (region.directory / "instances/demo-1/cache.json").exists)
+        note = region.directory / "instances/demo-1/cache.json"
+        until("the cache is kept", lambda: note.exists() and note.read_text())
         disk.shrink(free=300 << 20)
         until("the cache is gone", lambda: shutil.disk_usage(region.directory).free > 800 << 20)
+        (region.directory / "more").write_bytes(bytes(shutil.disk_usage(region.directory).free - (300 << 20)))
+        until("the reader's is gone too", lambda: not (region.directory / "instances/demo-2/volume").exists())
+        (region.directory / "more").unlink()
         with region.connect() as connection:
             assert connection.execute("SELECT pg_read_file('text', 400000000, 4)").fetchone() == ("y\ny\n",)
         region.down()

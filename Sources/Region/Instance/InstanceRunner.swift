@@ -283,6 +283,7 @@ package final class InstanceRunner: Sendable {
         defer {
             try? killLeftovers()
             driver.detach(keepingCache: !state.withLock { $0.dropsCache })
+            if role.part != .mount { VolumeDriver.noteDetach(in: role.directory) }
         }
         // An earlier stop found no driver to abandon, and an attach would fence the successor.
         guard !isStopping else { return }

@@ -31,9 +31,9 @@ extension RegionSetup {
         return room.has(bytes - min(bytes, evictable))
     }
 
-    /// Whether an instance is paused or stopped, and has kept a cache on this machine.
+    /// Whether an instance is paused or stopped, and has left a cache on this machine.
     func hasIdleCache(_ id: String) throws -> Bool {
-        guard VolumeDriver.hasKeptCache(in: directory.instance(id)), let record = try metadata.instance(id) else {
+        guard VolumeDriver.isDetached(in: directory.instance(id)), let record = try metadata.instance(id) else {
             return false
         }
         return try !record.isRunning || metadata.cluster(record.cluster)?.isPaused == true

@@ -33,8 +33,11 @@ extension VolumeDriver {
         }
     }
 
-    /// Whether a driver has detached cleanly in an instance's directory, and none has attached since.
-    package static func hasKeptCache(in directory: String) -> Bool { CacheNote.exists(in: directory) }
+    /// Makes `isDetached` true after any detach, although the next attach may not reuse that cache.
+    package static func noteDetach(in directory: String) { CacheNote.leaveEmpty(in: directory) }
+
+    /// Whether a driver has detached in an instance's directory, and none has attached since.
+    package static func isDetached(in directory: String) -> Bool { CacheNote.exists(in: directory) }
 
     /// Makes the next attach in an instance's directory discard the cache.
     package static func disownCache(in directory: String) { _ = CacheNote.take(from: directory) }

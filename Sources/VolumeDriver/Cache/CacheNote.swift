@@ -68,6 +68,12 @@ struct CacheNote: Codable, Equatable {
             atPath: Self.path(directory), contents: bytes, attributes: [.posixPermissions: 0o600])
     }
 
+    /// Leaves an empty note unless there is one. It only says that no driver is attached.
+    static func leaveEmpty(in directory: String) {
+        let fd = open(path(directory), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        if fd >= 0 { close(fd) }
+    }
+
     /// Gives up well before a stop would, because the file system may hold gigabytes of other dirty pages.
     private static func flush(_ directory: String) -> Bool {
         let isFlushed = Latch()

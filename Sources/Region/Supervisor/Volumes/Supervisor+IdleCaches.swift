@@ -6,7 +6,7 @@ internal import Glibc
 internal import Logging
 internal import VolumeDriver
 
-/// Only a running instance evicts, so a paused or stopped writer loses its whole cache once its disk runs short.
+/// Only a running instance evicts, so a paused or stopped one loses its whole cache once its disk runs short.
 extension Supervisor {
     /// Looks after the instances on this machine, until the region stops.
     func watchIdleCaches() {
