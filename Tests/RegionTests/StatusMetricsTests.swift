@@ -22,6 +22,12 @@ import Testing
          "backupCleanupTrouble": "damaged", "layout": "compact", "directory": "/d", "uptimeSeconds": 1, "faults": []}
         """
 
+    @Test func `clusters and instances have their names in the API`() throws {
+        var report = try JSONDecoder().decode(StatusReport.self, from: Data(Self.json.utf8))
+        (report.clusters[0].apiName, report.clusters[0].instanceAPINames) = ("shop", ["demo-2": "shop-2"])
+        #expect(report.metrics.contains(#"AuroraReplicaLag{DBClusterIdentifier="shop",DBInstanceIdentifier="shop-2"}"#))
+    }
+
     /// The status of a node with one segment per SCL, in groups 0, 1 and so on.
     private static func detail(_ node: String, scls: [Int]) -> String {
         let segments = scls.enumerated().map { group, scl in

@@ -12,10 +12,13 @@ extension StatusReport {
         var text = MetricsText()
         let scls = completeLSNs
         for cluster in clusters {
-            let labels = [("DBClusterIdentifier", cluster.id)]
+            let labels = [("DBClusterIdentifier", cluster.apiName ?? cluster.id)]
+            func name(_ id: String) -> (String, String) {
+                ("DBInstanceIdentifier", cluster.instanceAPINames?[id] ?? id)
+            }
             for reader in cluster.readers {
                 guard let lag = reader.lagMs else { continue }
-                text.add(.auroraReplicaLag, labels + [("DBInstanceIdentifier", reader.id)], lag)
+                text.add(.auroraReplicaLag, labels + [name(reader.id)], lag)
             }
             let lags = cluster.readers.compactMap(\.lagMs)
             if let longest = lags.max(), let shortest = lags.min() {
@@ -24,7 +27,7 @@ extension StatusReport {
             }
             let instances = (cluster.writer.map { [($0, "WRITER")] } ?? []) + cluster.readers.map { ($0, "READER") }
             for (instance, role) in instances {
-                let own = labels + [("DBInstanceIdentifier", instance.id), ("Role", role)]
+                let own = labels + [name(instance.id), ("Role", role)]
                 // A paused instance resumes when a client connects.
                 let isAvailable = instance.state == .available || instance.state == .paused
                 text.add(.instanceAvailable, own, isAvailable ? 1 : 0)
