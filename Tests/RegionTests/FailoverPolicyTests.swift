@@ -68,6 +68,13 @@ import Testing
         #expect(Self.choice(Self.reader("c"), Self.reader("b")) == "b")
     }
 
+    @Test func `a reader that is being deleted is the last resort`() {
+        var leaving = Self.reader("b", tier: 0)
+        leaving.isDraining = true
+        #expect(Self.choice(leaving, Self.reader("c", tier: 15)) == "c")
+        #expect(Self.choice(leaving) == "b")
+    }
+
     @Test func `among equal readers, one that lags far behind comes last`() {
         func reader(_ id: String, tier: Int = 1, lag: Int) -> Member {
             var status = Self.status(.reader)

@@ -36,6 +36,8 @@ package struct FailoverPolicy {
         package var sight: Sight
         /// Nil while its machine's disk works.
         package var disk: DiskTrouble?
+        /// Whether it is about to be removed, and only finishes its statements.
+        package var isDraining = false
 
         package init(id: String, zone: String, tier: Int, memoryBytes: Int, sight: Sight, disk: DiskTrouble? = nil) {
             self.id = id
@@ -181,6 +183,7 @@ package struct FailoverPolicy {
         let lagLimit = (fit.compactMap(Self.lag).min() ?? 0) + Self.lagMarginMilliseconds
         func lags(_ member: Member) -> Bool { Self.lag(of: member) ?? 0 > lagLimit }
         return fit.sorted { left, right in
+            if left.isDraining != right.isDraining { return right.isDraining }
             if left.tier != right.tier { return left.tier < right.tier }
             if left.memoryBytes != right.memoryBytes { return left.memoryBytes > right.memoryBytes }
             if lags(left) != lags(right) { return lags(right) }

@@ -90,8 +90,10 @@ extension Supervisor {
                     forMilliseconds: since.elapsed.inMilliseconds, wasAvailable: wasAvailable)
             }
         }
-        return FailoverPolicy.Member(
+        var member = FailoverPolicy.Member(
             id: record.id, zone: record.zone, tier: record.tier, memoryBytes: record.memoryBytes, sight: sight,
             disk: diskTrouble(inZone: record.zone))
+        member.isDraining = draining.withLock { $0.contains(record.id) }
+        return member
     }
 }
