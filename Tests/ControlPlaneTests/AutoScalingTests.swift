@@ -129,6 +129,15 @@ import Testing
         #expect(activities.map(\.failure) == [isUnderWay ? "The zone of \(oldest) is down." : nil, nil])
     }
 
+    @Test func `readers are added although an upgrade has left the writer a group of another family`() async throws {
+        _ = try await fixture.perform("CreateDBParameterGroup", ServiceFixture.parameterGroup("DBParameterGroup", "g"))
+        try await fixture.keeper.update { state in
+            state.instances["w"]?.parameterGroup = "g"
+            for key in state.parameterGroups.keys { state.parameterGroups[key]?.family = "aurora-postgresql14" }
+        }
+        #expect(try await readers(at: 5, connections: 15, alarm: "High") == 2)
+    }
+
     @Test func `a tag does not make a reader removable`() async throws {
         let tag: AWSValue = ["Key": "application-autoscaling:resourceId", "Value": "cluster:c"]
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("r", "c").with(["Tags": [tag]]))

@@ -148,7 +148,10 @@ extension RDSService {
     ) throws {
         if let group = input.string("DBParameterGroupName") {
             let found = try parameterGroup(.instance, group, in: state)
-            try Self.checkFamily(of: found, is: cluster.family, for: "instance")
+            // An upgrade outside the API leaves the members their groups, which auto scaling gives to new readers.
+            if !state.members(of: cluster.id).contains(where: { $0.parameterGroup == found.name }) {
+                try Self.checkFamily(of: found, is: cluster.family, for: "instance")
+            }
             record.parameterGroup = found.name
         }
         try input.refuse("DatabaseInsightsMode", otherThan: "standard")
