@@ -303,6 +303,21 @@ def test_the_command_line_adds_no_writer_that_would_lack_the_clusters_parameters
 
 
 @pytest.mark.long
+def test_readers_from_the_command_line_pass_the_parameters_on(api):
+    name, command = api.create(DatabaseName="shop"), api.region.command
+    expected = ask(api.cluster(name)["Endpoint"], "SHOW max_connections")
+    command("instance", "add", f"{name}-2", "--cluster", name)
+    command("instance", "remove", f"{name}-1")
+    command("instance", "add", f"{name}-3", "--cluster", name)
+    with api.region.metadata() as metadata:
+        settings = dict(metadata.execute("SELECT id, settings FROM instance"))
+    assert f'"max_connections":"{expected}"' in settings[f"{name}-3"]
+    until("the API has followed", lambda: {m["DBInstanceIdentifier"] for m in api.cluster(name)["DBClusterMembers"]}
+          == {f"{name}-2", f"{name}-3"} and settled(api, name))
+    api.delete(name)
+
+
+@pytest.mark.long
 def test_an_instance_added_during_a_deletion_can_be_deleted(api):
     name = api.create(DatabaseName="shop")
     add(api, name, 2)

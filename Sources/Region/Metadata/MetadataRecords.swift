@@ -61,6 +61,8 @@ package struct ClusterRecord: Sendable {
     package var created = ""
     /// Its name in the API, if that is not `id`, as after a rename.
     package var apiName: String?
+    /// Whether the API has ever started one of its instances, and so put the cluster's parameters into their settings.
+    var hasAPISettings = false
 
     /// Whether its writer has yet to fill its volume from a backup.
     var isRestoring: Bool { state == .creating && origin != nil }

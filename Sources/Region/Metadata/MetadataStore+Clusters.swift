@@ -33,7 +33,8 @@ extension MetadataStore {
                     start: UInt64(bitPattern: row["start"] as Int64), backtrackSeconds: row["backtrackSeconds"],
                     global: try (row["global"] as Data?).map(Self.decode), account: row["account"],
                     majorVersion: row["majorVersion"], upgrade: try (row["upgrade"] as String?).map(Self.document),
-                    created: row["created"] as String, apiName: row["apiName"] as String?)
+                    created: row["created"] as String, apiName: row["apiName"] as String?,
+                    hasAPISettings: row["hasAPISettings"] as Bool)
             }
         }
     }

@@ -48,6 +48,9 @@ extension MetadataStore {
                 instance.port, instance.zone, instance.tier, instance.memoryBytes, instance.instanceClass,
                 instance.number, instance.isLeaving,
             ])
+        if instance.generation > 0 {
+            try db.execute(sql: "UPDATE cluster SET hasAPISettings = 1 WHERE id = ?", arguments: [instance.cluster])
+        }
         // If the cluster has no writer yet, this instance becomes the writer.
         try db.execute(
             sql: "UPDATE cluster SET writer = ? WHERE id = ? AND writer IS NULL",

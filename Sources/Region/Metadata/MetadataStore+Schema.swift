@@ -117,5 +117,9 @@ extension MetadataStore {
         """,
         "fallbacks": "ALTER TABLE volume ADD COLUMN fallbackOf TEXT REFERENCES cluster (id) ON DELETE SET NULL",
         "incarnations of instances": "ALTER TABLE instance ADD COLUMN incarnation TEXT NOT NULL DEFAULT ''",
+        "API settings": """
+        ALTER TABLE cluster ADD COLUMN hasAPISettings INTEGER NOT NULL DEFAULT 0;
+        UPDATE cluster SET hasAPISettings = id IN (SELECT cluster FROM instance WHERE generation > 0);
+        """,
     ]
 }

@@ -105,10 +105,7 @@ extension RegionSetup {
     /// What a reader added outside the API starts from. The API keeps a cluster's parameters in the settings of each
     /// instance, and the reader must not serve without them: they may demand TLS.
     func inheritedSettings(in cluster: ClusterRecord) throws -> [String: String] {
-        let members = try metadata.instances(of: cluster.id)
-        guard members.contains(where: { $0.generation > 0 }),
-            let writer = members.first(where: { $0.id == cluster.writer })
-        else { return [:] }
+        guard cluster.hasAPISettings, let writer = try metadata.instance(cluster.writer) else { return [:] }
         // The activity setting names the writer.
         return writer.settings.filter { $0.key != ActivityIdentity.setting }
     }
