@@ -74,7 +74,7 @@ extension RDSService {
         cluster.password = try pending.map {
             try secrets.seal(secrets.open($0, context: source.resourceID), context: cluster.resourceID)
         }
-        if !input.has("BackupRetentionPeriod") { cluster.backupRetentionDays = source.backupRetentionDays }
+        if !input.has("BackupRetentionPeriod") { cluster.backupRetentionDays = max(1, source.backupRetentionDays) }
         // The source's databases come with its data. A requested database is created if it is missing.
         let database = try Self.databaseName(input, source.engine)
         cluster.databaseName = database ?? source.databaseName
