@@ -43,6 +43,8 @@ package struct ObservedCluster: Sendable {
         package var hasOwnAccount: Bool?
         /// Whether its engine refuses clients without TLS.
         package var demandsTLS = false
+        /// Its `max_connections`, if that is set, also outside the API.
+        package var maxConnections: Int?
         /// Like its cluster's.
         package var incarnation: String?
 

@@ -111,9 +111,10 @@ extension Reconciler {
             }
         }
         guard !targets.isEmpty else { return nil }
-        let connections = members.map { $0.applied?.settings ?? InstanceSettings($0, cluster, state).wanted }
-            .compactMap { $0["max_connections"] }
-            .compactMap { Int($0) }.min()
+        let connections = members.compactMap { member in
+            let settings = member.applied?.settings ?? InstanceSettings(member, cluster, state).wanted
+            return settings["max_connections"].flatMap { Int($0) } ?? found.instance(member.planeID)?.maxConnections
+        }.min()
         let listeners =
             [listener("default", host, proxy, proxy.securityGroups, isReadOnly: false)]
             + endpoints.map { endpoint, host in

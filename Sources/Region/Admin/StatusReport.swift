@@ -175,6 +175,8 @@ package struct StatusReport: Codable, Sendable {
         package var hasOwnAccount: Bool?
         /// Whether the engine is configured to refuse clients without TLS.
         package var demandsTLS: Bool?
+        /// The engine's `max_connections`; omitted if it is not set.
+        package var maxConnections: Int?
         /// Never changes, and differs from that of an earlier instance of the same name.
         package var incarnation: String?
     }

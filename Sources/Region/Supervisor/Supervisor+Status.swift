@@ -236,6 +236,7 @@ extension Supervisor {
             class: record.flatMap { $0.instanceClass.isEmpty ? nil : $0.instanceClass },
             endedByItself: status?.endedByItself == true ? true : nil, isCacheEncrypted: status?.isCacheEncrypted,
             hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS,
+            maxConnections: settings?.overrides["max_connections"].flatMap { Int($0) },
             incarnation: record?.incarnation)
     }
 

@@ -131,6 +131,7 @@ struct LocalDataPlane: DataPlane {
         observed.isCacheEncrypted = instance.isCacheEncrypted
         observed.hasOwnAccount = instance.hasOwnAccount
         observed.demandsTLS = instance.demandsTLS ?? false
+        observed.maxConnections = instance.maxConnections
         observed.incarnation = instance.incarnation
         return observed
     }
