@@ -124,9 +124,11 @@ extension Reconciler {
         let logins = users(of: proxy, master: (name, password))
         // The console needs no backend, so no server would catch a secret with an invented master password.
         let isImitated = logins.contains { $0.name == name && $0.backendPassword != password }
+        // The console would take the place of the cluster's own database.
+        let isHiding = cluster.engine == .postgres && cluster.databaseName == "borealis"
         let settings = ProxySettings(
             name: proxy.id, metrics: ProxySettings.Address(host: host, port: Self.metricsPort),
-            adminUsers: isImitated ? [] : [name], debugLoggingUntil: proxy.debugLoggingEnd?.seconds,
+            adminUsers: isImitated || isHiding ? [] : [name], debugLoggingUntil: proxy.debugLoggingEnd?.seconds,
             groups: [
                 ProxySettings.Group(
                     engine: proxy.family.rawValue, targetTls: targetTLS(proxy.family, members), listeners: listeners,
