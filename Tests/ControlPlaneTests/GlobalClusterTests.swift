@@ -292,6 +292,19 @@ import Testing
         #expect(global.lossTerm == 0, "no member needs a fresh copy")
     }
 
+    @Test func `a cluster joins with the version of its global cluster after a minor update`() async throws {
+        let fixture = try await ServiceFixture()
+        _ = try await fixture.perform("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"])
+        try await fixture.keeper.update { state in
+            for id in state.globalClusters.keys { state.globalClusters[id]?.engineVersion = "15.1" }
+        }
+        let more: [String: AWSValue] = ["GlobalClusterIdentifier": "world", "EngineVersion": "15.1"]
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(more))
+        #expect(fixture.keeper.state.clusters["c"]?.engineVersion == "15.14")
+        _ = try await fixture.perform(
+            "CreateDBInstance", ServiceFixture.instance("i", "c").with(["EngineVersion": "15.1"]))
+    }
+
     @Test func `only a secondary cluster that replicates can be switched to`() async throws {
         var global = try await global(Self.there)
         #expect(throws: GlobalRefusal.self) { try global.perform(.switchOver(to: Self.here)) }

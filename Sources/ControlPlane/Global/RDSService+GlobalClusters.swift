@@ -71,6 +71,16 @@ extension RDSService {
         record.globalCluster = global.id
     }
 
+    /// A global cluster's own version stands for any of that major version, since it does not follow the packages.
+    func version(forNewCluster input: Input) throws -> String? {
+        let version = input.string("EngineVersion")
+        guard let name = input.nonEmpty("GlobalClusterIdentifier") else { return version }
+        let global = try globalCluster(name, in: state)
+        guard version == global.engineVersion, let offer = offers.first(where: { $0.name == global.engine })
+        else { return version }
+        return offer.kind.major(of: global.engineVersion)
+    }
+
     /// The global cluster that a new cluster should join, if any.
     func globalCluster(for record: ClusterRecord, _ input: Input) throws -> GlobalClusterRecord? {
         guard let name = input.nonEmpty("GlobalClusterIdentifier") else { return nil }

@@ -131,8 +131,9 @@ package struct RDSService: HandlerService {
     /// - Parameter version: the version that the client asks for, if any
     func offer(for cluster: ClusterRecord, version: String? = nil) throws -> EngineOffer {
         let own = try offer(cluster.engine.awsName, version: cluster.majorNumber.map { "\($0)" })
-        // The cluster's own version is always accepted, even if the installed package has changed.
-        guard let version, version != cluster.engineVersion, try offer(own.name, version: version).family != own.family
+        // Its own version and its global cluster's are always accepted, even if the installed package has changed.
+        let known = [cluster.engineVersion, state.globalCluster(of: cluster)?.engineVersion]
+        guard let version, !known.contains(version), try offer(own.name, version: version).family != own.family
         else { return own }
         throw AWSError.invalidCombination(
             "The engine version \(version) doesn't match the version of the data, \(cluster.engineVersion). "

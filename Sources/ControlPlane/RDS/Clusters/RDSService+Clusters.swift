@@ -37,7 +37,7 @@ extension RDSService {
     // MARK: - Create
 
     private func createCluster(_ input: Input) async throws -> AWSValue {
-        let offer = try offer(input.required("Engine"), version: input.string("EngineVersion"))
+        let offer = try offer(input.required("Engine"), version: version(forNewCluster: input))
         var cluster = try await newCluster(input, offer)
         cluster.masterKey = try await masterKey(input)
         let global = try globalCluster(for: cluster, input)
