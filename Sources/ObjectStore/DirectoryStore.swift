@@ -36,7 +36,10 @@ package struct DirectoryStore: ObjectStore {
     package func get(_ name: String) throws -> Data? {
         do {
             return try Data(contentsOf: URL(fileURLWithPath: path(name)))
-        } catch CocoaError.fileReadNoSuchFile { return nil }
+        } catch CocoaError.fileReadNoSuchFile { return nil } catch let error as CocoaError {
+            errno = error.underlying.map { Int32(($0 as NSError).code) } ?? EIO
+            throw ObjectStoreError.system("read", path(name))
+        }
     }
 
     package func get(_ name: String, file target: String) throws { try link(path(name), as: target) }

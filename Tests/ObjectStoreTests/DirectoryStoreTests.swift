@@ -30,6 +30,8 @@ import Testing
             try store.put("a/1", Data())
             try FileManager.default.createSymbolicLink(atPath: store.address + "/a/2", withDestinationPath: "2")
             #expect(throws: ObjectStoreError.self) { try store.list("a/") }
+            let error = #expect(throws: ObjectStoreError.self) { try store.get("a/1/below") }
+            #expect(error.map { "\($0)" }?.contains("a/1/below: Not a directory") == true)
         }
     }
 
